@@ -18,8 +18,10 @@ using sim::SimWorld;
 
 class Echo : public PeerHandler {
  public:
-  explicit Echo(Env& env) : env_(env) {}
+  explicit Echo(Env& env) : env_(env), room_left_(env.executor) {}
   Task<Result<Reply>> handle(Peer* peer, uint16_t, Bytes message, Bytes body) override {
+    if (message == "refused") co_return fail(Code::kInvalid, std::string(1000, 'x'));
+    if (message.starts_with("alone")) CO_RETURN_IF_ERROR(co_await take_all_room(peer, message == "alone, between"));
     AnswerRoom room(peer, 1 << 20);
     if (message == "long") {
       if (!room.try_take()) CO_RETURN_IF_ERROR(co_await room.take());
@@ -31,7 +33,22 @@ class Echo : public PeerHandler {
   }
 
  private:
+  // `between`: it asks when the next has got the room, and before the one behind that has woken.
+  Task<Status> take_all_room(Peer* peer, bool between) {
+    if (between) {
+      co_await room_left_.wait();
+      co_await peer->flush();
+      co_await yield_now(env_);
+    }
+    AnswerRoom room(peer, PeerCrowd::kAnswersMax / 2);
+    if (!room.try_take()) CO_RETURN_IF_ERROR(co_await room.take());
+    co_await sleep_for(env_, 100ms);
+    room_left_.notify_all();
+    co_return Status{};
+  }
+
   Env& env_;
+  Notifier room_left_;
 };
 
 struct Server {
@@ -106,6 +123,19 @@ class PeerCrowdTest : public testing::Test {
     co_return peer.received_bytes();
   }
 
+  // Until all are answered, if they are asked at once.
+  static Task<Duration> time_for(Env& env, std::vector<Bytes> requests) {
+    Peer peer(env, *co_await dial(env), nullptr);
+    TaskGroup reading(env.executor);
+    reading.spawn(peer.run());
+    EXPECT_TRUE(co_await peer.call(Peer::kHelloType, "hello", {}, 10s));
+    const Instant began = env.clock.now();
+    std::vector<Future<Result<Reply>>> answers;
+    for (Bytes& request : requests) answers.push_back(peer.call(100, std::move(request), {}, 60s));
+    for (auto& answer : answers) EXPECT_TRUE(co_await answer);
+    co_return env.clock.now() - began;
+  }
+
   SimWorld world_{1};
   SimProcess& client_ = world_.start(world_.host("client"), "client");
   Server server_;
@@ -154,6 +184,25 @@ TEST_F(PeerCrowdTest, NoAnswerOvertakesThoseThatWaitForRoom) {
   EXPECT_GT(world_.await(client_, bytes_before_short_answer(client_.env())), 95u << 20);
   world_.run_for(1s);
   EXPECT_EQ(server_.crowd->share_of_answers(), share) << "all room is given back";
+}
+
+TEST_F(PeerCrowdTest, AnAnswerThatGotItsRoomOutOfTurnStallsNoOther) {
+  EXPECT_LT(world_.await(client_, time_for(client_.env(), {"alone", "alone", "alone", "alone, between"})), 1s);
+}
+
+TEST_F(PeerCrowdTest, ShortRequestsFollowEachOtherWhileMemoryIsShort) {
+  std::vector<std::unique_ptr<Connection>> halves;
+  while (!server_.crowd->full()) halves.push_back(half_a_frame());
+  EXPECT_LT(world_.await(client_, time_for(client_.env(), std::vector<Bytes>(5, "short"))), 100ms);
+}
+
+TEST_F(PeerCrowdTest, RefusalsThatNobodyReadsAreBounded) {
+  auto connection = world_.await(client_, dial(client_.env())).value();
+  Bytes requests = frame_bytes({FrameKind::kRequest, Peer::kHelloType, 1, "hello", {}});
+  for (uint64_t id = 2; id < 100'000; ++id) requests += frame_bytes({FrameKind::kRequest, 100, id, "refused", {}});
+  const auto sent = connection->write({std::move(requests)});
+  world_.run_for(5s);
+  EXPECT_FALSE(server_.crowd->takes_answers()) << "they count";
 }
 
 TEST_F(PeerCrowdTest, WhoSaysNothingIsClosed) {

@@ -8,6 +8,7 @@
 #include "common/uv/uv_runtime.h"
 #include "common/wire/peer.h"
 #include "tests/env_conformance.h"
+#include "tests/sim/sim_world.h"
 #include "tests/tls_fixture.h"
 
 namespace understudy {
@@ -200,6 +201,35 @@ TEST_F(TlsTest, ARolloverNeedsNoFlagDay) {
   // It is over.
   server.authorities.pop_back();
   EXPECT_FALSE(exchange(server, authority_.storage_server("ss1")));
+}
+
+Task<void> greet_at(Env* env, Address address) {
+  auto connection = co_await env->net.connect(address, 10s);
+  if (!connection) co_return;
+  Peer peer(*env, *std::move(connection), nullptr);
+  TaskGroup reading(env->executor);
+  reading.spawn(peer.run());
+  (void)co_await peer.call(Peer::kHelloType, "hello", {}, 5s);
+}
+
+TEST_F(TlsTest, NoHandshakeUnderWayOutlastsItsAuthority) {
+  TestAuthority next("the next");
+  for (Duration ends = 0ms; ends < 600ms; ends += 50ms) {
+    sim::SimWorld world(1);
+    SecuredEnv at(world.start(world.host("server"), "server").env(), authority_.name_node());
+    SecuredEnv from(world.start(world.host("client"), "client").env(), authority_.storage_server("ss1"));
+    world.net().set_link("client", "server", {.latency_min = 100ms, .latency_max = 100ms});
+    auto listener = *at.env.net.listen("server:7000");
+    TaskGroup serving(at.env.executor), dialling(from.env.executor);
+    serving.spawn(serve(&at.env, listener.get()));
+    dialling.spawn(greet_at(&from.env, "server:7000"));
+    world.run_for(ends);
+    ASSERT_TRUE(at.credentials.set(next.name_node()));
+    at.net.close_outdated();
+    echo_.last = {};
+    world.run_for(5s);
+    EXPECT_EQ(echo_.last.role, Role::kNone) << "if it ends after " << ends / 1ms << " ms";
+  }
 }
 
 TEST_F(TlsTest, APlaintextClientIsToldSo) {

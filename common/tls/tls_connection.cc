@@ -230,10 +230,22 @@ Status TlsConnection::take(Bytes arrived) {
   bool was_established = engine_->established();
   RETURN_IF_ERROR(engine_->feed(std::move(arrived), plain_));
   flush();
-  if (!was_established && engine_->established()) now_established();
+  if (!was_established && engine_->established()) {
+    if (const Status believed = may_be_outdated_ ? check_believed() : Status(); !believed) {
+      plain_.clear();
+      return believed;
+    }
+    now_established();
+  }
   ended_ = ended_ || engine_->ended();
   if (reader_ && !plain_.empty()) std::exchange(reader_, std::nullopt)->try_set(next_plain());
   return {};
+}
+
+Status TlsConnection::check_believed() const {
+  const PeerIdentity& other = engine_->identity();
+  if (other.role == PeerIdentity::Role::kNone || net_->credentials_->believes(engine_->authority())) return {};
+  return fail(Code::kUnavailable, "the certificate of " + other.name + " counts no more");
 }
 
 void TlsConnection::now_established() {

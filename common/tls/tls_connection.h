@@ -43,6 +43,7 @@ class TlsConnection final : public Connection {
   Bytes next_plain();
   Status encrypt(std::vector<Bytes> pieces);
   void flush();
+  Status check_believed() const;
   void now_established();
   std::optional<Error> not_tls() const;
 
@@ -52,6 +53,7 @@ class TlsConnection final : public Connection {
   std::unique_ptr<TlsEngine> engine_;
   Bytes hello_;  // The beginning of what a client said, until it is whole.
   Bytes plain_;  // Decrypted, and not yet read.
+  bool may_be_outdated_ = false;  // Its handshake began under authorities that may count no more.
   bool ended_ = false;
   std::optional<Error> broken_;
   std::optional<Promise<Result<Bytes>>> reader_;

@@ -142,13 +142,14 @@ void TlsNet::handshake_ends(TlsConnection* connection) {
 void TlsNet::close_outdated() {
   std::vector<TlsConnection*> outdated;
   for (TlsConnection* connection : connections_) {
-    const TlsEngine* engine = connection->engine();
-    if (connection->broken_ || !engine || !engine->established() || engine->identity().role == PeerIdentity::Role::kNone) continue;
-    if (!credentials_->believes(engine->authority())) outdated.push_back(connection);
+    if (connection->broken_ || !connection->engine()) continue;
+    connection->may_be_outdated_ = true;
+    if (connection->engine()->established() && !connection->check_believed()) outdated.push_back(connection);
   }
   for (TlsConnection* connection : outdated) {
-    log_info(connection->peer() + ": the certificate of " + connection->identity().name + " counts no more; connection closed");
-    connection->break_with({Code::kUnavailable, "the certificate of " + connection->identity().name + " counts no more"});
+    const Error why = connection->check_believed().error();
+    log_info(connection->peer() + ": " + why.message + "; connection closed");
+    connection->break_with(why);
   }
 }
 

@@ -32,6 +32,8 @@ AnswerRoom::~AnswerRoom() {
   if (!held_) return;
   peer_->promised_bytes_ -= bytes_;
   if (PeerCrowd* crowd = peer_->options_.crowd) crowd->release_answers(bytes_);
+  // Its own answer may have to wait for one that waits for this room.
+  if (!peer_->without_room_.empty()) peer_->handled_.notify_all();
 }
 
 bool AnswerRoom::is_within_share() const {

@@ -16,6 +16,7 @@ constexpr size_t kChecksumAt = 24;
 constexpr size_t kJoinedPartMax = 16 << 10;
 constexpr size_t kJoinedPieceMax = 64 << 10;
 constexpr size_t kReservedMax = kFrameLimits.body_size_max;
+constexpr size_t kKeptInputMax = 8 << 10;
 constexpr size_t kErrorTextMax = 2000;  // Fits a frame before the Hello.
 
 uint64_t frame_checksum(BytesView header, BytesView message) {
@@ -88,6 +89,11 @@ bool FrameDecoder::fill(Bytes& part, size_t size) {
   if (!part.empty() && part.size() + count > part.capacity()) part.reserve(std::min(size, 4 * (part.size() + count)));
   part.append(input_, at_, count);
   at_ += count;
+  // A connection may rest from here on, for hours.
+  if (at_ == input_.size() && at_ > kKeptInputMax) {
+    Bytes().swap(input_);
+    at_ = 0;
+  }
   return part.size() == size;
 }
 

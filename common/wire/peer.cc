@@ -306,7 +306,7 @@ Task<Status> Peer::take_frames() {
         co_await changed;
       }
       if (options_.crowd && options_.crowd->full())
-        co_await options_.crowd->room(this, /*is_short=*/frame->message.size() + frame->body.size() <= kLongFrame);
+        co_await options_.crowd->room(this, frame->message.size() + frame->body.size() <= kLongFrame ? &handled_ : nullptr);
       if (options_.crowd && options_.crowd->takes_no_more()) continue;
       // Only now: while it waited for room it took no more than was sent.
       CO_RETURN_IF_ERROR(decompress_frame(*frame, options_.limits));
@@ -334,7 +334,7 @@ void Peer::renew_long_calls() {
 
 // Its header is here, most of it is not: it has its place before it comes.
 Task<void> Peer::expect_long_frame() {
-  co_await options_.crowd->room(this, /*is_short=*/false);
+  co_await options_.crowd->room(this, nullptr);
   if (!closed_) count(expected_bytes_, decoder_.expected_bytes());
   moved_at_ = env_.clock.now();
 }
@@ -445,14 +445,13 @@ void Peer::send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply) 
   if (reply) {
     if (auto error = oversized(reply->message.size(), reply->body.size())) reply = std::unexpected(*std::move(error));
   }
-  if (reply) {
-    const uint64_t bytes = closed_ ? 0 : reply->message.size() + reply->body.size();
-    count(answer_bytes_, bytes);
-    if (options_.crowd) options_.crowd->hold_answers(bytes);
-    send({FrameKind::kResponse, type, request_id, std::move(reply->message), std::move(reply->body), 0, reply->holds_no_secret});
-  } else {
-    send({FrameKind::kError, type, request_id, encode_error(reply.error()), {}});
-  }
+  if (closed_) return;
+  Frame frame = reply ? Frame{FrameKind::kResponse, type, request_id, std::move(reply->message), std::move(reply->body), 0, reply->holds_no_secret}
+                      : Frame{FrameKind::kError, type, request_id, encode_error(reply.error()), {}};
+  const uint64_t bytes = kFrameHeaderSize + frame.message.size() + frame.body.size();
+  count(answer_bytes_, bytes);
+  if (options_.crowd) options_.crowd->hold_answers(bytes);
+  send(std::move(frame));
 }
 
 }  // namespace understudy

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "common/base/log.h"
+#include "common/env/wait_until.h"
 #include "common/wire/peer.h"
 
 namespace understudy {
@@ -72,12 +73,13 @@ uint64_t PeerCrowd::share_of_answers() const {
   return std::max(kShareMin, kAnswersShared - std::min(kAnswersShared, answer_bytes_));
 }
 
-Task<void> PeerCrowd::room(Peer* peer, bool is_short) {
+Task<void> PeerCrowd::room(Peer* peer, Notifier* holds_less) {
   while (full() && !peer->closed()) {
-    if (is_short && peer->held_bytes() == 0 && bytes_ < kBytesMax + kForShortRequests) break;
+    if (holds_less != nullptr && peer->held_bytes() == 0 && bytes_ < kBytesMax + kForShortRequests) break;
     if (!timer_) timer_ = env_.clock.schedule(env_.clock.now() + kLookEvery, [this] { close_stuck(); });
-    auto released = released_.wait();
-    co_await released;
+    std::vector<Notifier*> changes = {&released_};
+    if (holds_less != nullptr) changes.push_back(holds_less);
+    co_await wait_until(env_, std::move(changes), env_.clock.now() + kLookEvery);
   }
 }
 

@@ -58,8 +58,8 @@ class PeerCrowd {
   void hold(uint64_t bytes) { bytes_ += bytes; }
   void release(uint64_t bytes);
   // Until there is room, or the peer was closed for being stuck itself.
-  // `is_short`: the request is here already, and passes if its peer holds nothing else.
-  Task<void> room(Peer* peer, bool is_short);
+  // `holds_less`: only for a short request that is here already, which passes if its peer holds nothing else.
+  Task<void> room(Peer* peer, Notifier* holds_less);
 
   // For AnswerRoom. Answers count here from when they have room until they are sent.
   void hold_answers(uint64_t bytes) { answer_bytes_ += bytes; }
