@@ -19,6 +19,8 @@ constexpr Duration kDialAgainMin = 10ms;
 constexpr Duration kDialAgainMax = 250ms;
 constexpr Duration kDialRefusedMax = 2s;   // Each refusal is a line in the other one's log.
 constexpr Duration kSilentAfter = 1500ms;  // Without a leader everybody speaks more often.
+// The kernel of a process that hangs keeps its connection, and all that is sent to it would pile up here.
+constexpr uint32_t kUnansweredMax = 10'000;
 
 }  // namespace
 
@@ -211,7 +213,11 @@ Task<Result<Reply>> MemberLinks::handle(Peer* peer, uint16_t type, Bytes message
 }
 
 void MemberLinks::send(const raft::Message& message) {
-  if (auto to = peer(message.to)) to->notify(wire::RAFT, encode_raft(message));
+  const auto to = peer(message.to);
+  if (!to) return;
+  if (++unanswered_[message.to] <= kUnansweredMax) return to->notify(wire::RAFT, encode_raft(message));
+  unanswered_.erase(message.to);
+  to->close();
 }
 
 Task<Result<Reply>> MemberLinks::ask(raft::MemberId to, uint16_t type, Bytes message, Duration timeout) {

@@ -63,7 +63,10 @@ class MemberLinks final : private PeerHandler {
   }
   bool reaches(raft::MemberId member) const { return peer(member) != nullptr; }
   // A connection may stand while the other end hangs, or is cut off.
-  void heard_from(raft::MemberId member) { heard_at_[member] = env_.clock.now(); }
+  void heard_from(raft::MemberId member) {
+    heard_at_[member] = env_.clock.now();
+    unanswered_.erase(member);
+  }
   bool answers(raft::MemberId member) const;
   // "nm2"; empty: it is no member.
   std::string name_of(raft::MemberId member) const;
@@ -97,6 +100,7 @@ class MemberLinks final : private PeerHandler {
   std::vector<Address> also_at_;
   std::function<bool()> is_lost_;
   std::map<raft::MemberId, Instant> heard_at_;
+  std::map<raft::MemberId, uint32_t> unanswered_;  // Messages since then.
 };
 
 }  // namespace understudy
