@@ -11,7 +11,7 @@ fi
 PATH=$PATH:/usr/sbin:/sbin
 disk=$folder/disk
 mkdir "$disk"
-trap 'stop_all; umount -ql "$disk"' EXIT
+trap '! mountpoint -q "$disk" || fsfreeze -u "$disk" 2>/dev/null; stop_all; umount -ql "$disk"' EXIT
 
 plug_in() { # TYPE SIZE
   truncate -s "$2" "$folder/image" && "mkfs.${1%-fuse}" "$folder/image" && mount -t "$1" -o loop "$folder/image" "$disk" ||
@@ -90,6 +90,19 @@ if plug_in xfs 400M; then
   check 'on the full disk all is deleted' understudy DELETEFOLDER -r /tree
   check 'and purged' understudy PURGE
   check 'which gives space back' until_true 30 understudy PUT "$folder/tree/1" /again
+  pull_out
+
+  # A frozen disk stands for one that sleeps, and for a file server that does not answer.
+  cluster=$folder/beside-frozen
+  plug_in xfs 400M
+  check 'a cluster starts beside a disk for copies' understudy up
+  waits_for_disk() { grep -qs '^State:[[:space:]]*D' "/proc/$(pid_of nm1)"/task/*/status; }
+  fsfreeze -f "$disk"
+  understudy --timeout 60s BACKUP "$disk/copy" >/dev/null 2>&1 &
+  until_true 20 waits_for_disk
+  check 'while a BACKUP waits for that disk, the name node serves' timeout 20 "$bin/understudy" --data "$cluster" PUT README.md /meanwhile
+  fsfreeze -u "$disk"
+  if wait $!; then ok 'and the copy is made in the end'; else not_ok 'and the copy is made in the end'; fi
   pull_out
 
   cluster=$folder/pulled

@@ -97,6 +97,19 @@ check "and joins with the right one" timeout 30 "$bin/understudy" "${other[@]}" 
 check "a machine with a cluster of its own says where its clients stay" \
   grep -q 'clients stay with' <("$bin/understudy" "${other[@]}" --root "$folder/one" --port 0 --name ss2 2>&1)
 check "a later address is not passed over in silence" grep -q 'keeps the address' <("$bin/understudy" setup --root "$folder/one" --address 127.0.0.2 --port 0 2>&1)
+kill -STOP "$(pid_of nm1)" # Like a follower, it renews no token.
+line_of "$folder/said.first" | cut -d' ' -f3 >"$cluster/nm1/join-token"
+before=$(cat "$folder/one/etc/understudy/cluster.json")
+check "a token of the old authority is not passed on" eval 'set_up 2>&1 | grep "say NAMENODES --lead nm1" && ! line_of "$folder/said"'
+check "nor that authority to the clients" test "$(cat "$folder/one/etc/understudy/cluster.json")" = "$before"
+kill -CONT "$(pid_of nm1)"
+if grep -qs '^0\{31\}1 ' /proc/net/if_inet6; then
+  read -ra six < <(line_of <("$bin/understudy" setup --root "$folder/six" --address '[::1]' --port 0 2>/dev/null))
+  check "a machine joins by IPv6" "$bin/understudy" "${six[@]}" --root "$folder/seven" --port 0
+  check "and listens there" bash -c ': </dev/tcp/::1/$0' "$(sed 's/.*://' "$folder/seven/var/lib/understudy/ss1_backup/address")"
+else
+  skip "IPv6: this machine has none"
+fi
 check "a token that is none is refused" refused 'join token' "$bin/understudy" join 127.0.0.1:1 nonsense --root "$folder/three"
 check "and nothing was begun" test ! -e "$folder/three"
 # A port that somebody has: one line, and no settings that the next try would meet. The port for metrics, ten above, may be somebody's too.
@@ -132,6 +145,11 @@ if [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
     check "root makes an index anew" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
     check "for the folder's owner" test -z "$(find "$cluster/ss1_backup" ! -user nobody)"
     chmod 711 "$cluster"
+    setpriv --reuid=nobody --regid=nogroup --clear-groups "$bin/understudy-ss" --name ss1_backup --data "$cluster/ss1_backup" \
+      --nm "$(cat "$cluster/nm1/address")" >/dev/null 2>&1 &
+    disown
+    check "who starts the server without reading the folder above" until_true 30 in_sync ss1_backup
+    end_by TERM ss1_backup
     check "also where that one cannot get" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
   fi
 else

@@ -1,6 +1,7 @@
 // understudy: the shell, its commands one-shot, scripts on standard input; and up,
 // down and inspect.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,6 +15,7 @@
 #include "client/local/last_server.h"
 #include "client/local/local_cluster.h"
 #include "client/local/machine_setup.h"
+#include "client/local/one_server.h"
 #include "client/local/trusted.h"
 #include "client/local/until_up.h"
 #include "client/shell/manual.h"
@@ -194,7 +196,9 @@ int run_up(const ClientOptions& options, Output& out) {
   for (const std::string& line : cluster->left_out)
     out.urgent_note("note: name-node-options: " + printable(line) + " does not count; write name=value, or begin a note with #");
   if (!cluster->not_taken.empty()) {
-    out.note("note: nm1 runs already; " + cluster->not_taken + " counts only when given at its start: understudy down, then up");
+    const bool one = cluster->ran.size() == 1;
+    out.note(fmt::format("note: {} {} already; {} counts only when given at {} start: understudy down, then up", fmt::join(cluster->ran, ", "),
+                         one ? "runs" : "run", cluster->not_taken, one ? "its" : "their"));
   }
   const Status status = wait_for_cluster(options, *up, cluster->name_nodes, {up->data, cluster->started, up->pairs});
   if (!status) return fail_with(out, status.error());

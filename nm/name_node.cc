@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/lasting_files.h"
 #include "common/base/log_once.h"
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
@@ -344,6 +345,7 @@ Status NameNode::claim_folder() {
   }
   for (const auto& name : names) {
     if (ours || rebuilding(name) || std::ranges::find(kLeftBehind, name) != std::end(kLeftBehind)) continue;
+    if (!options_.join.empty() && outlasts_name_node(name)) continue;
     if (has("authority.pem") && has("raft"))
       return fail(Code::kInvalid, with_way_back({Code::kCorrupt, options_.folder + ": has no " + kCatalogueFile}).message);
     return fail(Code::kInvalid, options_.folder + ": has " + printable(name) + " but no " + kCatalogueFile +
@@ -552,7 +554,8 @@ Task<Status> NameNode::lead() {
   halves_ = std::make_unique<HalvesKeeper>(env_, options_.compare_interval, catalogue_.get(), this, &links_, failover_.get(),
                                            hint_places_.get());
   moves_ = std::make_unique<PartitionMoves>(env_, options_.move_bytes_per_s, options_.durability.direct, catalogue_.get(), this, &links_, failover_.get());
-  balancer_ = std::make_unique<Balancer>(env_, options_.balances_by_itself, catalogue_.get(), this, &links_, failover_.get(), moves_.get());
+  balancer_ = std::make_unique<Balancer>(env_, Balancer::Options{options_.balances_by_itself, options_.balance_sample},
+                                         catalogue_.get(), this, &links_, failover_.get(), moves_.get());
   cluster_ = std::make_unique<ClusterCalls>(env_, NameNodeFacts{me_.number, address_, options_.folder, options_.durability}, catalogue_.get(), this, &links_,
                                             failover_.get(), names_.get(), hint_places_.get(), &changing_members_);
   group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), troubles_.get(),

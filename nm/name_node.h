@@ -130,6 +130,7 @@ struct NameNodeOptions {
   TlsNet* tls = nullptr;      // What the Env's network is; nullptr: no certificates (--insecure, most simulations).
   Duration certificate_lifetime = std::chrono::hours(30 * 24);  // Of servers.
   bool balances_by_itself = true;   // A pair that joins gets its share of the files without being asked for.
+  uint64_t balance_sample = 2'000'000;  // So many files are looked at to tell what would move.
   uint64_t resync_bytes_per_s = 0;  // To a half that is not in sync; 0: no limit.
   bool compress = true;             // On the network.
   uint64_t move_bytes_per_s = 0;    // From pair to pair; 0: no limit.
@@ -348,6 +349,7 @@ class NameNode : public Proposer {
   std::set<std::string> came_;
   std::optional<Error> older_group_;  // A storage server knows of names that no name node of the group has.
   Notifier vouched_;
+  std::shared_ptr<void> at_backup_ = std::make_shared<Unit>();  // Shared by the workers of a BACKUP.
   Semaphore backing_up_;        // One BACKUP at a time, so that a repeat finds the first one's answer.
   std::pair<RequestId, wire::BackupReply> last_backup_;
   Rebuild* rebuild_ = nullptr;  // While it runs.

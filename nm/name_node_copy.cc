@@ -188,10 +188,13 @@ Task<Result<wire::BackupReply>> NameNode::backup(wire::BackupRequest request, st
   SemaphoreTurn turn(&backing_up_);
   const RequestId id = from_wire(request.request());
   if (id && last_backup_.first == id) co_return last_backup_.second;
-  CO_ASSIGN_OR_RETURN(const Backup made,
-                      co_await write_backup(env_, catalogue_.get(),
-                                            {me_.name(), options_.folder, request.folder(), id,
-                                             options_.private_folders, options_.behind_links}));
+  // Those of one that was cancelled go on, under the same names.
+  while (at_backup_.use_count() > 1) co_await sleep_for(env_, std::chrono::milliseconds(20));
+  CO_ASSIGN_OR_RETURN(
+      const Backup made,
+      co_await write_backup(env_, catalogue_.get(),
+                            {me_.name(), options_.folder, request.folder(), id, options_.private_folders,
+                             options_.behind_links, authority_ ? authority_->pem() : "", at_backup_}));
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();

@@ -93,6 +93,28 @@ TEST_F(BalanceTest, ARetiringPairWithoutPlaceElsewhereIsToldOf) {
   EXPECT_EQ(plan.no_room_bytes, held()[2]);
 }
 
+TEST_F(BalanceTest, WhatRetiresPassesAPairWhoseDiskIsFull) {
+  add(1, 100 * kGiB);
+  add(2, 0);
+  add(3, 50 * kGiB);
+  pair(2).room_bytes = 10 * kGiB;
+  pair(3).retiring = true;
+  pair(3).stored_bytes = 100 * kGiB;  // Half of it is the past.
+  EXPECT_EQ(balance({.tolerance = 1e9}).no_room_bytes, 0u);
+  EXPECT_EQ(held()[3], 0u);
+  EXPECT_LE(held()[2], 5 * kGiB);
+}
+
+TEST_F(BalanceTest, WhatRetiresPassesAPairThatIsTooSmall) {
+  add(1, 100 * kGiB);
+  add(2, 0, 10 * kGiB);
+  add(3, 0);
+  units_.back().bytes = 50 * kGiB;
+  pair(3).retiring = true;
+  EXPECT_EQ(balance({.tolerance = 1e9}).no_room_bytes, 0u);
+  EXPECT_EQ(held()[1], 150 * kGiB);
+}
+
 TEST_F(BalanceTest, APairGetsNoMoreThanFitsAndHoldsUpNoOther) {
   add(1, 900 * kGiB);
   add(2, 0);

@@ -334,8 +334,16 @@ Task<Status> inspect_file(Env& env, std::string path, Output* out) {
     co_return co_await inspecting;
   }
   if (start.starts_with(kSqliteMagic)) co_return inspect_database(path, out);
-  if (start.starts_with("-----BEGIN ")) co_return inspect_pem(start, env.clock.wall(), out);
-  if (start.starts_with("understudy-join:")) co_return inspect_join_token(start, out);
+  // As an editor may have saved them.
+  BytesView marked = start;
+  if (marked.starts_with("\xef\xbb\xbf")) marked.remove_prefix(3);
+  marked.remove_prefix(std::min(marked.find_first_not_of(" \t\r\n"), marked.size()));
+  if (marked.starts_with("-----BEGIN ")) co_return inspect_pem(marked, env.clock.wall(), out);
+  if (marked.starts_with("understudy-join:")) co_return inspect_join_token(marked, out);
+  if (const std::string name = path.substr(path.rfind('/') + 1); name.starts_with("admin-credentials") || (name.starts_with("credentials") && !start.empty())) {
+    out->note(name.starts_with("admin") ? "the first password of admin, which is not shown" : "who has logged in; the tokens are not shown");
+    co_return Status{};
+  }
   if (path.ends_with("-wal") || path.ends_with("-shm")) {
     out->note(fmt::format("SQLite's {} of {}: look at that one", path.ends_with("-wal") ? "write-ahead log" : "shared index of the write-ahead log",
                           printable(path.substr(0, path.size() - 4))));

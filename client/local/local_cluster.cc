@@ -1,35 +1,24 @@
 #include "client/local/local_cluster.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <map>
+#include <ranges>
 #include <thread>
 
 #include "client/local/file_text.h"
 #include "client/local/free_address.h"
-#include "client/shell/grammar.h"
+#include "client/local/one_server.h"
 #include "client/shell/options.h"
 #include "client/shell/shell.h"
-#include "common/base/amounts.h"
 #include "common/base/json.h"
-#include "common/base/settings_text.h"
+#include "common/base/lasting_files.h"
 #include "common/tls/certificates.h"
-#include "common/uv/typed_path.h"
-
-extern char** environ;
 
 namespace understudy::client {
 namespace {
@@ -37,16 +26,8 @@ namespace {
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
-constexpr auto kStartLimit = 60s;  // Without progress.
-constexpr auto kSecondSignalLimit = 5s;
-constexpr auto kFolderLimit = 5s;
 constexpr auto kElectionLimit = 3s;
-constexpr std::string_view kOptionsFile = "name-node-options";
-constexpr std::string_view kMetricsPublic = "--metrics-public";
-constexpr std::string_view kNameNodeProgram = "understudy-nm";
-constexpr std::string_view kStorageProgram = "understudy-ss";
 constexpr std::string_view kBackupEnding = "_backup";
-constexpr std::string_view kEndedWords = " ended at once: ";
 constexpr std::string_view kRetiredWords = "has retired with its pair";
 
 bool contains(const std::vector<std::string>& names, std::string_view name) {
@@ -61,159 +42,7 @@ bool has_file(const fs::path& folder, std::string_view name) {
 // The cluster let that server go (RETIRE): it ended with such words.
 bool has_retired(const fs::path& folder) { return text_of(folder / "stderr").contains(kRetiredWords); }
 
-std::string last_line(std::string text) {
-  while (!text.empty() && text.back() == '\n') text.pop_back();
-  size_t newline = text.rfind('\n');
-  return newline == text.npos ? text : text.substr(newline + 1);
-}
-
-Error ended_at_once(const fs::path& folder, const std::string& name) {
-  std::error_code error;
-  const std::string words = last_line(text_of(folder / "stderr"));
-  if (words.empty() && fs::space(folder, error).available == 0) {
-    return {Code::kNoSpace, name + " cannot start: no space left in " + folder.string() + "; make room"};
-  }
-  return {Code::kUnavailable, name + std::string(kEndedWords) + (words.empty() ? "see " + (folder / "log").string() : words)};
-}
-
-std::string_view program_of(const std::string& server) {
-  return server.starts_with("nm") ? kNameNodeProgram : kStorageProgram;
-}
-
-// A pid may have gone to another process meanwhile, so the program and its --data must be the right ones.
-bool is_server_of(pid_t pid, const fs::path& folder, std::string_view program) {
-  if (pid <= 0) return false;
-  std::error_code error;
-  std::string process = "/proc/" + std::to_string(pid);
-  std::string name = fs::read_symlink(process + "/exe", error).filename().string();
-  if (error) return false;
-  const std::string arguments = text_of(process + "/cmdline"), data = '\0' + folder.string() + '\0';
-  if (name == program || name == std::string(program) + " (deleted)") return arguments.contains(data);
-  // An emulator, or the like, runs it.
-  return arguments.contains('/' + std::string(program) + '\0' + "--data" + data);
-}
-
-// The server of that data folder, if it runs and has said so.
-std::optional<pid_t> running_server(const fs::path& folder, std::string_view program) {
-  const pid_t pid = std::atoi(text_of(folder / "pid").c_str());
-  return is_server_of(pid, folder, program) ? std::optional(pid) : std::nullopt;
-}
-
-// Also one that start_server began and that has no `pid` file: it still waits to join, or its disk is full.
-std::optional<pid_t> find_server(const fs::path& folder, std::string_view program) {
-  if (auto pid = running_server(folder, program)) return pid;
-  std::error_code error;
-  for (const auto& entry : fs::directory_iterator("/proc", error)) {
-    const pid_t pid = std::atoi(entry.path().filename().c_str());
-    if (is_server_of(pid, folder, program) && fs::equivalent(entry.path() / "fd/2", folder / "stderr", error)) return pid;
-  }
-  return std::nullopt;
-}
-
-Result<pid_t> spawn_detached(const std::vector<std::string>& arguments, const fs::path& words) {
-  posix_spawn_file_actions_t actions;
-  posix_spawnattr_t attributes;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawnattr_init(&attributes);
-  posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&actions, 1, words.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0644);
-  posix_spawn_file_actions_adddup2(&actions, 1, 2);
-  // A session of its own: the terminal's ^C and hang-up are not for it.
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-  std::vector<char*> words_of_command;
-  for (const std::string& argument : arguments) words_of_command.push_back(const_cast<char*>(argument.c_str()));
-  words_of_command.push_back(nullptr);
-  // Passwords are the client's.
-  std::vector<char*> environment;
-  for (char** variable = environ; *variable != nullptr; ++variable) {
-    const std::string_view text = *variable;
-    if (!text.starts_with("UNDERSTUDY_PASSWORD=") && !text.starts_with("UNDERSTUDY_NEW_PASSWORD=")) environment.push_back(*variable);
-  }
-  environment.push_back(nullptr);
-  pid_t pid = 0;
-  int error = posix_spawn(&pid, arguments[0].c_str(), &actions, &attributes, words_of_command.data(), environment.data());
-  posix_spawn_file_actions_destroy(&actions);
-  posix_spawnattr_destroy(&attributes);
-  if (error != 0) {
-    return fail(Code::kUnavailable, arguments[0] + " cannot be started in " + words.parent_path().string() + ": " + std::strerror(error));
-  }
-  return pid;
-}
-
-// A server that was just killed holds its folder until its process is gone altogether.
-Status wait_for_folder(const fs::path& folder) {
-  auto limit = std::chrono::steady_clock::now() + kFolderLimit;
-  for (;;) {
-    int file = open((folder / "lock").c_str(), O_RDWR | O_CLOEXEC);
-    if (file < 0) return {};  // There is none yet, or the server says what is wrong.
-    bool free = flock(file, LOCK_EX | LOCK_NB) == 0;
-    close(file);
-    if (free) return {};
-    if (std::chrono::steady_clock::now() > limit) {
-      return fail(Code::kLocked, folder.string() + ": another process has this folder; if that is a server which is still starting or stopping, try again soon");
-    }
-    std::this_thread::sleep_for(5ms);
-  }
-}
-
 }  // namespace
-
-std::optional<Address> address_of_running(const std::string& folder, const std::string& name) {
-  if (!running_server(folder, program_of(name))) return std::nullopt;
-  Address address = first_line_of(fs::path(folder) / "address");
-  if (address.empty()) return std::nullopt;  // It is starting, or stopping.
-  return address;
-}
-
-// An index that is built anew takes about a minute for each million files. Any start takes dozens of syncs.
-bool StartPatience::lasts() {
-  std::error_code error;
-  auto written = fs::file_time_type::min();
-  for (const char* part : {".", "index.db-wal", "catalogue.db-wal", "raft", "hints"})
-    written = std::max(written, fs::last_write_time(folder_ / part, error));
-  const auto now = std::chrono::steady_clock::now();
-  if (std::exchange(written_, written) != written) end_ = now + kStartLimit;
-  return now < end_;
-}
-
-Result<Address> start_server(const std::string& data, const std::string& name, std::vector<std::string> arguments, const std::string& as_user) {
-  const fs::path folder = data;
-  std::error_code error;
-  const bool is_new = fs::create_directories(folder, error);
-  if (error) {
-    bool denied = error == std::errc::permission_denied;
-    return fail(denied ? Code::kDenied : Code::kInvalid, folder.string() + ": " + error.message());
-  }
-  if (access(folder.c_str(), W_OK) != 0) {
-    return fail(Code::kDenied, folder.string() + ": " + std::strerror(errno));
-  }
-  RETURN_IF_ERROR(wait_for_folder(folder));
-  fs::remove(folder / "address", error);
-  fs::remove(folder / "registered", error);
-  std::string program = (fs::read_symlink("/proc/self/exe").parent_path() / program_of(name)).string();
-  arguments.insert(arguments.begin(), {program, "--data", folder.string()});
-  if (!as_user.empty()) arguments.insert(arguments.begin(), {"/usr/bin/setpriv", "--reuid=" + as_user, "--regid=" + as_user, "--init-groups"});
-  auto pid = spawn_detached(arguments, folder / "stderr");
-  if (!pid) return std::unexpected(std::move(pid).error());
-  for (StartPatience patience(data); patience.lasts();) {
-    std::string address = text_of(folder / "address");
-    if (address.ends_with('\n')) return address.substr(0, address.find('\n'));
-    int status = 0;
-    if (waitpid(*pid, &status, WNOHANG) == *pid) {
-      Error why = ended_at_once(folder, name);
-      if (!WIFEXITED(status) || WEXITSTATUS(status) != kExitUsage) return std::unexpected(std::move(why));
-      if (is_new && fs::remove(folder / "stderr", error)) fs::remove(folder, error);
-      return fail(Code::kInvalid, why.message);
-    }
-    std::this_thread::sleep_for(5ms);
-  }
-  return fail(Code::kUnavailable, name + " does not listen; see " + (folder / "log").string());
-}
-
-bool is_wrong_option(const Error& error) { return error.code == Code::kInvalid && error.message.contains(kEndedWords); }
 
 Status write_description(const std::string& folder, const NameNodePlaces& name_nodes, const std::vector<std::string>& storage_servers,
                          const std::string& ca) {
@@ -228,52 +57,6 @@ Status write_description(const std::string& folder, const NameNodePlaces& name_n
 }
 
 namespace {
-
-// ---- The name node's options ---------------------------------------------------------
-// What `up` was told counts for every later start too: a cluster that was made to write on two machines must not
-// cease to because its name node was killed. One name=value a line, as --config has them.
-
-OptionValues kept_options(const fs::path& data, std::vector<std::string>* left_out) {
-  OptionValues options;
-  for (Setting& setting : parse_plain_settings(text_of(data / kOptionsFile), left_out)) options["--" + setting.name] = std::move(setting.value);
-  return options;
-}
-
-// These are of one start only.
-bool is_kept(const std::string& option) { return option != "--listen" && !option.starts_with("--rebuild-"); }
-
-// Port 0 stays the kernel's choice.
-Address ports_above(const Address& address, uint32_t by) {
-  const size_t digits = address.rfind(':') + 1;
-  const uint64_t port = parse_count(address.substr(digits), "a port").value_or(0);
-  return port == 0 ? address : address.substr(0, digits) + std::to_string(port + by);
-}
-
-// For the name node of that number.
-std::vector<std::string> arguments_of(OptionValues options, uint32_t number) {
-  if (number > 1) std::erase_if(options, [](const auto& option) { return !is_kept(option.first); });
-  if (number > 1 && options.contains("--config")) {
-    const Address metrics = find_setting(text_of(options["--config"]), "metrics");
-    if (!metrics.empty()) options.emplace("--metrics", metrics);
-  }
-  std::vector<std::string> arguments;
-  for (const auto& [name, value] : options) {
-    if (name == kMetricsPublic) {
-      arguments.push_back(value == name ? name : name + "=" + value);
-    } else {
-      arguments.insert(arguments.end(), {name, name == "--metrics" && number > 1 ? ports_above(value, number - 1) : value});
-    }
-  }
-  return arguments;
-}
-
-Status keep_options(const fs::path& data, const OptionValues& options) {
-  std::string text;
-  for (const auto& [name, value] : options) {
-    if (is_kept(name)) text += name.substr(2) + "=" + value + "\n";
-  }
-  return replace_text(data / kOptionsFile, text);
-}
 
 // The storage servers' names in DIR, pair by pair.
 std::vector<std::string> storage_servers(uint32_t pairs) {
@@ -306,12 +89,6 @@ bool is_storage_folder(const fs::path& data, const std::string& name) {
   if (!certificates || certificates->empty()) return end == 2 || !has_file(data, name.substr(0, end));
   const auto facts = read_certificate(certificates->front());
   return !facts || facts->name == name;
-}
-
-fs::path absolute_folder(const std::string& data) {
-  std::error_code error;
-  fs::path folder = fs::weakly_canonical(fs::absolute(data), error);
-  return error ? fs::absolute(data) : folder;
 }
 
 // From DIR/cluster.json. One without such a name as `up` gives has the next number.
@@ -361,54 +138,6 @@ Result<std::vector<Address>> read_name_nodes(const std::string& data) {
   return addresses;
 }
 
-Result<UpOptions> parse_up(std::vector<std::string> arguments, std::string data) {
-  UpOptions options{.data = std::move(data)};
-  for (size_t i = 0; i < arguments.size(); ++i) {
-    if (const std::string flag(kMetricsPublic); arguments[i] == flag || arguments[i].starts_with(flag + "=")) {
-      const auto on = parse_switch(arguments[i].substr(std::min(flag.size() + 1, arguments[i].size())));
-      if (!on || arguments[i].ends_with('=')) return fail(Code::kInvalid, flag + " takes true or false, or stands alone");
-      options.name_node_options[flag] = *on ? flag : "false";  // As older programs keep it.
-      continue;
-    }
-    if (const size_t equals = arguments[i].find('='); equals != std::string::npos && arguments[i] != "--insecure=force") {
-      arguments.insert(arguments.begin() + static_cast<ptrdiff_t>(i) + 1, arguments[i].substr(equals + 1));
-      arguments[i].resize(equals);
-    }
-    const std::string& name = arguments[i];
-    if (name == "--insecure" || name == "--insecure=force") {
-      options.insecure = name;
-      continue;
-    }
-    if (name == "--alone" || name == "--set-password") {
-      return fail(Code::kInvalid, name + " is for one name node: understudy-nm --data DIR/nm1 " + name + ", or with the folder of another");
-    }
-    if (!name.starts_with("--") || i + 1 == arguments.size()) {
-      return fail(Code::kInvalid, use_of("up"));
-    }
-    const std::string& value = arguments[++i];
-    if (value.empty() && (name == "--data" || name == "--config")) {
-      return fail(Code::kInvalid, name == "--data" ? kEmptyData : "--config is empty; give a file");
-    }
-    if (name != "--data" && value.contains('\n')) return fail(Code::kInvalid, name + " is kept as one line; put several into a script");
-    if (name == "--data") {
-      options.data = typed_path(value);
-    } else if (name == "--compress") {
-      if (value != "on" && value != "off" && value != "auto") return fail(Code::kInvalid, "--compress takes on, off or auto");
-      options.compress = value;
-    } else if (name == "--pairs" || name == "--name-nodes") {
-      ASSIGN_OR_RETURN(uint64_t count, parse_count(value, name));
-      if (name == "--name-nodes" && count != 1 && count != 3 && count != 5) {
-        return fail(Code::kInvalid, "--name-nodes takes 1, 3 or 5: a majority of them has to be there, so an even number is no safer");
-      }
-      if (count < 1 || count > 64) return fail(Code::kInvalid, name + " takes 1 to 64");
-      (name == "--pairs" ? options.pairs : options.name_nodes) = static_cast<uint32_t>(count);
-    } else {
-      options.name_node_options[name] = name == "--config" ? absolute_folder(typed_path(value)).string() : value;
-    }
-  }
-  return options;
-}
-
 namespace {
 
 // The token file of that name that was written last: only the name node that leads keeps its own fresh.
@@ -436,75 +165,29 @@ void wait_for_token(const fs::path& data, fs::file_time_type started) {
   }
 }
 
-enum class Further : bool { kAll, kMembers };
-
-// nm2 and on, beside the first one. Tells where they are.
-Result<NameNodePlaces> start_further_name_nodes(const fs::path& data, const UpOptions& options, const OptionValues& wanted, Further which,
-                                                StartedCluster* cluster) {
-  const NameNodePlaces known = described_name_nodes(data);
-  NameNodePlaces places;
-  uint32_t count = std::max(options.name_nodes, 1u);
-  for (const std::string& folder : server_folders(data)) {
-    if (folder.starts_with("nm")) count = std::max(count, static_cast<uint32_t>(std::atoi(folder.c_str() + 2)));
+// Makes way for a new name node. The folder itself stays: it may be a link, or a disk.
+Status clear_name_node(const fs::path& folder) {
+  std::error_code error;
+  if (!has_file(folder, "removed")) return {};
+  if (const std::string password = text_of(folder / "admin-credentials"); !password.empty()) {
+    RETURN_IF_ERROR(replace_text(folder.parent_path() / "admin-credentials", password, 0600));  // No other name node has it.
   }
-  for (uint32_t number = 2; number <= count; ++number) {
-    const std::string name = "nm" + std::to_string(number);
-    const fs::path folder = data / name;
-    std::error_code error;
-    if (which == Further::kMembers && (has_file(folder, "removed") || !has_file(folder, "catalogue.db"))) continue;
-    if (has_file(folder, "removed") || (!known.empty() && !known.contains(number) && !has_file(data, name))) {
-      if (number > options.name_nodes) continue;
-      fs::remove_all(folder, error);
-    }
-    if (running_server(folder, kNameNodeProgram)) {
-      cluster->name_nodes.push_back(places[number] = first_line_of(folder / "address"));
-      continue;
-    }
-    std::vector<std::string> arguments = arguments_of(wanted, number);
-    // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
-    RETURN_IF_ERROR(wait_for_folder(folder));
-    const bool stays = known.contains(number) && (!has_file(folder, "catalogue.db") || can_listen_on(known.at(number)));
-    arguments.insert(arguments.end(), {"--join", join_addresses(cluster->name_nodes), "--listen", stays ? known.at(number) : "127.0.0.1:0"});
-    if (options.insecure.empty()) {
-      arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
-    } else {
-      arguments.push_back(options.insecure);
-    }
-    ASSIGN_OR_RETURN(Address address, start_server(folder.string(), name, std::move(arguments)));
-    cluster->name_nodes.push_back(places[number] = std::move(address));
-    cluster->started.push_back(name);
+  std::vector<fs::path> going;
+  for (const auto& entry : fs::directory_iterator(folder, error)) {
+    const std::string name = entry.path().filename().string();
+    if (name != "removed" && !outlasts_name_node(name)) going.push_back(entry.path());
   }
-  return places;
-}
-
-Status start_storage_servers(const fs::path& data, const UpOptions& options, const std::vector<std::string>& names, StartedCluster* cluster) {
-  const std::string name_nodes = join_addresses(cluster->name_nodes);
-  for (const std::string& name : names) {
-    if (running_server(data / name, kStorageProgram) || has_retired(data / name)) continue;
-    std::vector<std::string> arguments = {"--name", name, "--nm", name_nodes};
-    if (!options.compress.empty()) arguments.insert(arguments.end(), {"--compress", options.compress});
-    if (options.insecure.empty()) {
-      arguments.insert(arguments.end(), {"--join-token", newest_token(data, "join-token").string()});
-    } else {
-      arguments.push_back(options.insecure);
-    }
-    const auto started = start_server((data / name).string(), name, std::move(arguments));
-    if (!started && has_retired(data / name)) continue;
-    RETURN_IF_ERROR(started);
-    cluster->started.push_back(name);
+  going.push_back(folder / "removed");  // Last: whoever is cut short here begins again.
+  for (const fs::path& path : going) {
+    if (!error) fs::remove_all(path, error);
   }
+  if (error) return fail(Code::kDenied, folder.string() + " cannot be emptied for a new name node: " + error.message());
   return {};
 }
 
-}  // namespace
-
-std::string folder_of_last_leader(const std::string& data) { return newest_token(data, "join-token").parent_path().string(); }
-
-Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names) {
-  fs::path data = absolute_folder(options.data);
-  StartedCluster cluster;
-  std::vector<std::string> names = storage_servers(options.pairs);
-  // Those of an earlier, larger start belong to the cluster too, also a half whose disk is gone.
+// The storage servers of an earlier, larger start belong to the cluster too, also a half whose disk is gone.
+std::vector<std::string> all_storage_servers(const fs::path& data, uint32_t pairs) {
+  std::vector<std::string> names = storage_servers(pairs);
   for (const std::string& name : server_folders(data)) {
     if (!is_storage_folder(data, name) || has_retired(data / name)) continue;
     const std::string home = name.substr(0, name.size() - (name.ends_with(kBackupEnding) ? kBackupEnding.size() : 0));
@@ -512,88 +195,204 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
       if (!contains(names, half)) names.push_back(half);
     }
   }
-  bool some_run = std::ranges::any_of(names, [&](const std::string& name) {
-    return running_server(data / name, kStorageProgram).has_value();
-  });
-  fs::path name_node = data / "nm1";
-  const bool had_catalogue = has_file(name_node, "catalogue.db");
-  const bool alone = std::ranges::none_of(server_folders(data), [&](const std::string& name) {
-    return name != "nm1" && has_file(data / name, "catalogue.db");
-  });
-  auto known = read_name_nodes(data.string());
-  const bool rebuilds = options.name_node_options.contains("--rebuild-from-servers");
-  const OptionValues kept = kept_options(data, &cluster.left_out);
-  OptionValues wanted = kept;
-  for (const auto& [name, value] : options.name_node_options) wanted[name] = value;
-  if (running_server(name_node, kNameNodeProgram)) {
+  return names;
+}
+
+// One `up`. A server that cannot start keeps no other down that has run before; a new one might wait for it.
+class ClusterStart {
+ public:
+  explicit ClusterStart(const UpOptions& options)
+      : options_(options), data_(absolute_folder(options.data)), names_(all_storage_servers(data_, options.pairs)),
+        known_(described_name_nodes(data_)), kept_(kept_options(data_, &cluster_.left_out)), wanted_(kept_),
+        rebuilds_(options.name_node_options.contains("--rebuild-from-servers")) {
+    for (const auto& [name, value] : options.name_node_options) wanted_[name] = value;
+    for (const std::string& name : server_folders(data_)) {
+      if (name != "nm1" && has_file(data_ / name, "catalogue.db")) alone_ = false;
+      if (name.starts_with("nm") && is_running(data_ / name, name)) cluster_.ran.push_back(name);
+    }
     for (const auto& [name, value] : options.name_node_options) {
-      if (auto has = kept.find(name); !is_kept(name) || (has != kept.end() && has->second == value)) continue;
-      cluster.not_taken += (cluster.not_taken.empty() ? "" : " ") + name + " " + value;
+      const auto has = kept_.find(name);
+      if (cluster_.ran.empty() || !is_kept(name) || (has != kept_.end() && has->second == value)) continue;
+      cluster_.not_taken += (cluster_.not_taken.empty() ? "" : " ") + name + " " + value;
     }
-    cluster.name_nodes = {first_line_of(name_node / "address")};
-  } else {
-    // Taken out, or its disk was lost, while others went on: it joins those.
-    std::string others;
+  }
+
+  Result<StartedCluster> run(const WaitForNames& wait_for_names) {
+    const bool had_catalogue = has_file(data_ / "nm1", "catalogue.db");
+    auto first = first_name_node(had_catalogue);
+    if (!first && (alone_ || known_.empty() || is_wrong_option(first.error()))) return std::unexpected(std::move(first).error());
+    if (!first) failed("nm1", first.error());
+    cluster_.name_nodes = {first ? *first : known_.begin()->second};
+    // A name node that is rebuilt, or on a copy of its folder, lets nobody join until the storage servers of before have made it whole.
+    std::vector<std::string> of_before;
+    std::ranges::copy_if(names_, std::back_inserter(of_before), [this](const std::string& name) { return has_joined(name); });
+    if ((had_catalogue || rebuilds_) && alone_ && !of_before.empty() && (of_before.size() < names_.size() || options_.name_nodes > 1)) {
+      start_storage_servers(of_before);
+      if (!error_) wait_for_names(cluster_.name_nodes, cluster_.started);
+    }
+    NameNodePlaces described = start_further_name_nodes(Further::kAll);
+    described[1] = cluster_.name_nodes.front();
+    // A last name node whose folder is gone may still be a member: a new one takes its place only at its address.
+    for (const auto& [number, address] : known_) {
+      if (!alone_ && !has_file(data_, "nm" + std::to_string(number))) described.emplace(number, address);
+    }
+    RETURN_IF_ERROR(write_description(data_.string(), described, names_));
+    start_storage_servers(names_);
+    if (!error_) return cluster_;
+    for (size_t i = 1; i < failed_.size(); ++i) error_->message += "; nor does " + failed_[i] + " start";
+    for (size_t i = 0; i < cluster_.started.size(); ++i) error_->message += (i == 0 ? "; started " : ", ") + cluster_.started[i];
+    return std::unexpected(*error_);
+  }
+
+ private:
+  enum class Further : bool { kAll, kMembers };
+
+  void failed(const std::string& name, const Error& error) {
+    if (!error_) error_ = error;
+    failed_.push_back(name);
+  }
+
+  bool has_joined(const std::string& storage_server) const {
+    return has_file(data_ / storage_server, options_.insecure.empty() ? "server.pem" : "store");
+  }
+
+  void add_way_in(std::vector<std::string>* arguments, const std::string& token) const {
+    if (options_.insecure.empty()) {
+      arguments->insert(arguments->end(), {"--join-token", newest_token(data_, token).string()});
+    } else {
+      arguments->push_back(options_.insecure);
+    }
+  }
+
+  // Options are kept once a name node has taken them.
+  Result<Address> start_name_node(const std::string& name, std::vector<std::string> arguments) {
+    ASSIGN_OR_RETURN(Address address, start_server((data_ / name).string(), name, std::move(arguments)));
+    cluster_.started.push_back(name);
+    if (wanted_ != kept_) RETURN_IF_ERROR(keep_options(data_, wanted_));
+    kept_ = wanted_;
+    return address;
+  }
+
+  // Where the other members are, once they run.
+  std::vector<Address> start_members() {
+    cluster_.name_nodes = {known_.begin()->second};
+    start_further_name_nodes(Further::kMembers);
+    return {cluster_.name_nodes.begin() + 1, cluster_.name_nodes.end()};
+  }
+
+  // For nm1 that was taken out, or whose disk was lost, while others went on: whom it joins.
+  Result<std::string> make_way_for_first() {
+    const auto began = fs::file_time_type::clock::now();
+    std::vector<Address> others = start_members();
+    if (error_) return fail(Code::kUnavailable, "nm1 cannot join");
     std::error_code error;
-    const bool removed = fs::exists(name_node / "removed", error);
-    if ((removed || !had_catalogue) && !(rebuilds && alone) && known && known->size() > 1) {
-      const auto started = fs::file_time_type::clock::now();
-      cluster.name_nodes = {known->front()};
-      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, Further::kMembers, &cluster));
-      const bool token_due = !cluster.started.empty() || (cluster.name_nodes.size() > 1 && !fs::exists(newest_token(data, "name-node-token"), error));
-      if (token_due && options.insecure.empty()) wait_for_token(data, started);
-      if (removed) {
-        fs::rename(name_node / "admin-credentials", data / "admin-credentials", error);  // No other name node has it.
-        fs::remove_all(name_node, error);
-      }
-      others = join_addresses(std::span(cluster.name_nodes.size() > 1 ? cluster.name_nodes : *known).subspan(1));
+    const bool token_due = !cluster_.started.empty() || (!others.empty() && !fs::exists(newest_token(data_, "name-node-token"), error));
+    if (token_due && options_.insecure.empty()) wait_for_token(data_, began);
+    RETURN_IF_ERROR(clear_name_node(data_ / "nm1"));
+    if (others.empty()) std::ranges::copy(known_ | std::views::values | std::views::drop(1), std::back_inserter(others));
+    return join_addresses(others);
+  }
+
+  Result<Address> first_name_node(bool had_catalogue) {
+    const fs::path folder = data_ / "nm1";
+    if (is_running(folder, "nm1")) return first_line_of(folder / "address");
+    const bool some_run = std::ranges::any_of(names_, [this](const std::string& name) { return is_running(data_ / name, name); });
+    std::vector<std::string> arguments = arguments_of(wanted_, 1);
+    const bool joins = (has_file(folder, "removed") || !had_catalogue) && !(rebuilds_ && alone_) && known_.size() > 1;
+    if (joins) {
+      ASSIGN_OR_RETURN(const std::string others, make_way_for_first());
+      arguments.insert(arguments.end(), {"--join", others});
     }
-    auto start_at = [&](const Address& address) {
-      std::vector<std::string> arguments = arguments_of(wanted, 1);
-      if (!others.empty()) arguments.insert(arguments.end(), {"--join", others});
-      if (!others.empty() && options.insecure.empty()) {
-        arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
-      }
-      if (!options.insecure.empty()) arguments.push_back(options.insecure);
-      if (!wanted.contains("--listen")) arguments.insert(arguments.end(), {"--listen", address});
-      return start_server(name_node.string(), "nm1", std::move(arguments));
-    };
+    if (joins || !options_.insecure.empty()) add_way_in(&arguments, "name-node-token");
     // Clients, and storage servers that still run, know it by its old address. One that is ending may still hold it.
-    if (known && fs::exists(name_node)) RETURN_IF_ERROR(wait_for_folder(name_node));
-    const Address at = known && (some_run || can_listen_on(known->front())) ? known->front() : "127.0.0.1:0";
-    auto address = start_at(at);
+    const Address old = known_.empty() ? "" : known_.begin()->second;
+    if (!old.empty() && fs::exists(folder)) RETURN_IF_ERROR(wait_for_folder(folder));
+    const bool chooses = !wanted_.contains("--listen");
+    if (chooses) arguments.insert(arguments.end(), {"--listen", !old.empty() && (some_run || can_listen_on(old)) ? old : "127.0.0.1:0"});
+    auto address = start_name_node("nm1", arguments);
     // It gets a whole catalogue from the others.
-    if (!address && address.error().message.contains("CORRUPT") && others.empty() && !alone && known) {
-      cluster.name_nodes = {known->front()};
-      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, Further::kMembers, &cluster));
-      if (!cluster.started.empty()) address = start_at(at);
+    if (!address && address.error().message.contains("CORRUPT") && !joins && !alone_ && !old.empty()) {
+      start_members();
+      if (!cluster_.started.empty()) address = start_name_node("nm1", arguments);
     }
-    if (!address && known && some_run && !wanted.contains("--listen") && !can_listen_on(known->front())) {
+    if (!address && !old.empty() && some_run && chooses && !can_listen_on(old)) {
       address.error().message += "; free that address, or let all begin at a new one: understudy down, then up";
     }
-    if (!address) return std::unexpected(std::move(address).error());
-    if (wanted != kept) RETURN_IF_ERROR(keep_options(data, wanted));
-    cluster.name_nodes = {*address};
-    cluster.started.push_back("nm1");
+    return address;
   }
-  // A name node that is rebuilt, or on a copy of its folder, lets nobody join until the storage servers of before have made it whole.
-  std::vector<std::string> of_before;
-  std::ranges::copy_if(names, std::back_inserter(of_before), [&](const std::string& name) {
-    return has_file(data / name, options.insecure.empty() ? "server.pem" : "store");
-  });
-  if ((had_catalogue || rebuilds) && alone && !of_before.empty() && (of_before.size() < names.size() || options.name_nodes > 1)) {
-    RETURN_IF_ERROR(start_storage_servers(data, options, of_before, &cluster));
-    wait_for_names(cluster.name_nodes, cluster.started);
+
+  Result<Address> further_name_node(uint32_t number) {
+    const std::string name = "nm" + std::to_string(number);
+    const fs::path folder = data_ / name;
+    if (is_running(folder, name) && !has_file(folder, "removed")) return first_line_of(folder / "address");
+    RETURN_IF_ERROR(wait_for_folder(folder));
+    RETURN_IF_ERROR(clear_name_node(folder));
+    std::vector<std::string> arguments = arguments_of(wanted_, number);
+    // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
+    const bool stays = known_.contains(number) && (!has_file(folder, "catalogue.db") || can_listen_on(known_.at(number)));
+    arguments.insert(arguments.end(), {"--join", join_addresses(cluster_.name_nodes), "--listen", stays ? known_.at(number) : "127.0.0.1:0"});
+    add_way_in(&arguments, "name-node-token");
+    return start_name_node(name, std::move(arguments));
   }
-  ASSIGN_OR_RETURN(NameNodePlaces described, start_further_name_nodes(data, options, wanted, Further::kAll, &cluster));
-  described[1] = cluster.name_nodes.front();
-  // A last name node whose folder is gone may still be a member: a new one takes its place only at its address.
-  for (const auto& [number, address] : described_name_nodes(data)) {
-    if (!alone && !has_file(data, "nm" + std::to_string(number))) described.emplace(number, address);
+
+  // nm2 and on, beside the first one. Tells where they are, and where those were that do not start.
+  NameNodePlaces start_further_name_nodes(Further which) {
+    NameNodePlaces places;
+    uint32_t count = std::max(options_.name_nodes, 1u);
+    for (const std::string& folder : server_folders(data_)) {
+      if (folder.starts_with("nm")) count = std::max(count, static_cast<uint32_t>(std::atoi(folder.c_str() + 2)));
+    }
+    for (uint32_t number = 2; number <= count; ++number) {
+      const std::string name = "nm" + std::to_string(number);
+      const fs::path folder = data_ / name;
+      const bool is_member = has_file(folder, "catalogue.db") && !has_file(folder, "removed");
+      const bool has_left = has_file(folder, "removed") || (!known_.empty() && !known_.contains(number) && !has_file(data_, name));
+      if ((which == Further::kMembers && !is_member) || (has_left && number > options_.name_nodes)) continue;
+      if (known_.contains(number)) places[number] = known_.at(number);
+      if (contains(failed_, name) || (error_ && !is_member)) continue;
+      if (const auto address = further_name_node(number)) {
+        cluster_.name_nodes.push_back(places[number] = *address);
+      } else {
+        failed(name, address.error());
+      }
+    }
+    return places;
   }
-  RETURN_IF_ERROR(write_description(data.string(), described, names));
-  RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
-  return cluster;
+
+  void start_storage_servers(const std::vector<std::string>& names) {
+    for (const std::string& name : names) {
+      const fs::path folder = data_ / name;
+      if (is_running(folder, name) || has_retired(folder) || contains(failed_, name) || (error_ && !has_joined(name))) continue;
+      std::vector<std::string> arguments = {"--name", name, "--nm", join_addresses(cluster_.name_nodes)};
+      if (!options_.compress.empty()) arguments.insert(arguments.end(), {"--compress", options_.compress});
+      add_way_in(&arguments, "join-token");
+      if (const auto address = start_server(folder.string(), name, std::move(arguments))) {
+        cluster_.started.push_back(name);
+      } else if (!has_retired(folder)) {
+        failed(name, address.error());
+      }
+    }
+  }
+
+  const UpOptions& options_;
+  const fs::path data_;
+  const std::vector<std::string> names_;  // Of the storage servers.
+  const NameNodePlaces known_;
+  StartedCluster cluster_;
+  OptionValues kept_;
+  OptionValues wanted_;
+  const bool rebuilds_;
+  bool alone_ = true;  // No name node but nm1 has a catalogue.
+  std::optional<Error> error_;  // Of the first that failed.
+  std::vector<std::string> failed_;
+};
+
+}  // namespace
+
+std::string folder_of_last_leader(const std::string& data) { return newest_token(data, "join-token").parent_path().string(); }
+
+Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names) {
+  return ClusterStart(options).run(wait_for_names);
 }
 
 uint32_t pairs_in_service(const std::string& data, uint32_t asked) {
@@ -606,33 +405,14 @@ Result<bool> have_registered(const std::string& data, const std::vector<std::str
   bool all = true;
   for (const std::string& name : started) {
     const fs::path folder = absolute_folder(data) / name;
-    if (program_of(name) != kStorageProgram) continue;
-    if (find_server(folder, kStorageProgram)) {
+    if (name.starts_with("nm")) continue;
+    if (has_process(folder, name)) {
       all = all && has_file(folder, "registered");
     } else if (!has_retired(folder)) {
       return std::unexpected(ended_at_once(folder, name));
     }
   }
   return all;
-}
-
-bool stop_server(const std::string& folder, const std::string& name, Duration patience) {
-  auto pid = find_server(folder, program_of(name));
-  if (!pid) return false;
-  // The second signal ends it at once: what it acknowledged is on its disk. The last one is for a process that hangs.
-  std::vector<int> signals = {SIGKILL, SIGTERM, SIGTERM};
-  auto limit = std::chrono::steady_clock::now();
-  while (is_server_of(*pid, folder, program_of(name))) {
-    if (!signals.empty() && std::chrono::steady_clock::now() >= limit) {
-      kill(*pid, signals.back());
-      signals.pop_back();
-      limit += signals.size() == 2 ? patience : Duration(kSecondSignalLimit);
-    }
-    std::this_thread::sleep_for(5ms);
-  }
-  // Its threads may hold the folder a moment longer.
-  (void)wait_for_folder(folder);
-  return true;
 }
 
 Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duration patience) {

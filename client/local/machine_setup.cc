@@ -17,6 +17,7 @@
 
 #include "client/local/file_text.h"
 #include "client/local/local_cluster.h"
+#include "client/local/one_server.h"
 #include "client/shell/options.h"
 #include "common/base/amounts.h"
 #include "common/base/path.h"
@@ -34,6 +35,7 @@ namespace fs = std::filesystem;
 constexpr char kUser[] = "understudy";
 constexpr char kConfigFolder[] = "/etc/understudy";
 constexpr auto kStartedWithin = 60s;
+constexpr auto kTokenWithin = 3s;
 constexpr uint64_t kPort = 7400;
 constexpr uint64_t kMetricsBehind = 10;  // A server's metrics are on its port and so much.
 constexpr char kHeading[] =
@@ -169,7 +171,11 @@ class Machine {
     if (is_new) RETURN_IF_ERROR(write(config_file, settings));
     auto address = has_systemd() ? start_unit(name, unit) : start_here(name, config_file);
     std::error_code error;
-    if (!address && is_new) fs::remove(config_file, error);
+    if (!address && is_new) {
+      // One that waits to join would keep its folder from the next try.
+      if (!has_systemd()) stop(name, unit);
+      fs::remove(config_file, error);
+    }
     if (!address && !is_new) address.error().message += "; its settings are those of " + config_file.string();
     return address;
   }
@@ -265,10 +271,35 @@ Status check_not_joined(const Machine& machine) {
                                    (machine.config() / "cluster.json").string());
 }
 
+// A server is known by the address that it comes from, so one on this machine dials that too.
+Address as_others_dial(const Address& name_node) {
+  const std::string own = name_node.starts_with("0.0.0.0:") ? own_address() : "";
+  return own.empty() ? name_node : own + ":" + port_after(name_node, 0);
+}
+
+// The authority that signs, as that name node knows it.
+std::string ca_of_name_node(const fs::path& folder) {
+  const auto believed = parse_pem_certificates(text_of(folder / "ca.pem"));
+  if (!believed || believed->empty()) return "";
+  const auto signer = read_certificate(believed->front());
+  return signer ? fingerprint_text(signer->key) : "";
+}
+
+// Empty: it is out of date. Only a name node that leads renews its token.
+std::string fresh_token(const fs::path& file) {
+  const auto end = std::chrono::steady_clock::now() + kTokenWithin;
+  for (; std::chrono::steady_clock::now() < end; std::this_thread::sleep_for(20ms)) {
+    std::string token = first_line_of(file);
+    const auto parsed = parse_join_token(token);
+    const std::string ca = ca_of_name_node(file.parent_path());
+    if (parsed && parsed->expires > std::chrono::system_clock::now() && (ca.empty() || ca == ca_word(token)))
+      return token;
+  }
+  return "";
+}
+
 // For the partner of `server`.
-std::string join_line(Address name_node, const std::string& token, const std::string& server) {
-  if (const std::string own = own_address(); name_node.starts_with("0.0.0.0:") && !own.empty())
-    name_node = own + ":" + port_after(name_node, 0);
+std::string join_line(const Address& name_node, const std::string& token, const std::string& server) {
   const std::string partner =
       server.ends_with("_backup") ? server.substr(0, server.rfind('_')) : server + "_backup";
   return "sudo understudy join " + name_node + " " + token + (server == "ss1" ? "" : " --name " + partner);
@@ -298,23 +329,23 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   if (is_new && name_node != listen)
     RETURN_IF_ERROR(machine.write(name_node_file, name_node_text(name_node)));
   const fs::path token_file = machine.data() / "nm1" / "join-token";
-  const std::string token = first_line_of(token_file);
-  if (token.empty())
+  if (is_missing(token_file))
     return fail(Code::kUnavailable, token_file.string() + " is not there; see the name node's log beside it");
 
   const fs::path server_file = machine.config() / (wanted.name + ".conf");
   const std::string server_port = port == 0 ? "0" : port_after(wanted.port ? listen : name_node, 1);
-  const std::string settings = std::string(kHeading) + "nm=" + name_node +
+  const std::string settings = std::string(kHeading) + "nm=" + as_others_dial(name_node) +
                                "\njoin-token=" + token_file.string() + "\nlisten=" + host + ":" +
                                server_port + "\n" + metrics_line(port == 0 ? 0 : port + 1);
   RETURN_IF_ERROR(
       machine.start(wanted.name, server_file, settings, "understudy-ss@" + wanted.name + ".service"));
   RETURN_IF_ERROR(write_description(machine.data().string(), {{1, name_node}}, {wanted.name}));
-  RETURN_IF_ERROR(
-      write_description(machine.config().string(), {{1, name_node}}, {wanted.name}, ca_word(token)));
+  const std::string token = fresh_token(token_file);
+  const std::string ca = token.empty() ? ca_of_name_node(token_file.parent_path()) : ca_word(token);
+  RETURN_IF_ERROR(write_description(machine.config().string(), {{1, name_node}}, {wanted.name}, ca));
 
   MachineSetUp done{.started = {"nm1", wanted.name}, .name_node = name_node};
-  done.join = join_line(name_node, token, wanted.name);
+  if (!token.empty()) done.join = join_line(as_others_dial(name_node), token, wanted.name);
   done.text = "nm1 and " + wanted.name + " run, and begin with this machine" +
               (machine.has_systemd() ? "" : " once systemd runs here") + "; settings are in " +
               machine.config().string() + "\n";
@@ -326,8 +357,10 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   if (alone)
     done.text +=
         "this machine has no address but its own: change that in those settings when others are to join\n";
-  done.text += "the password of admin is in " + (machine.data() / "nm1" / "admin-credentials").string() +
-               "\non the second machine, within a day (the token is secret):";
+  done.text += "the password of admin is in " + (machine.data() / "nm1" / "admin-credentials").string();
+  done.text += token.empty() ? "\nits join token is out of date; for a line by which machines join, say "
+                               "NAMENODES --lead nm1, and this again"
+                             : "\non the second machine, within a day (the token is secret):";
   return done;
 }
 
@@ -412,9 +445,10 @@ Result<MachineSetUp> join(const Wanted& wanted) {
   RETURN_IF_ERROR(machine.write_secret(token_file, wanted.token + "\n"));
   const uint64_t port = wanted.port.value_or(kPort + 1);
   // On all addresses: the name node sees by which one others reach it.
+  const std::string everywhere = wanted.name_node.starts_with('[') ? "[::]:" : "0.0.0.0:";
   const std::string settings = std::string(kHeading) + "nm=" + wanted.name_node +
-                               "\njoin-token=" + token_file.string() +
-                               "\nlisten=0.0.0.0:" + std::to_string(port) + "\n" + metrics_line(port);
+                               "\njoin-token=" + token_file.string() + "\nlisten=" + everywhere +
+                               std::to_string(port) + "\n" + metrics_line(port);
   auto started = machine.start(wanted.name, server_file, settings, unit);
   if (!started) {
     std::error_code error;

@@ -47,8 +47,11 @@ Status sync_folders_above(Disk& disk, const std::string& path) {
 }
 
 Status make_folder_durably(Env& env, const std::string& path) {
+  const bool was_there = env.disk.info(path).has_value();
   RETURN_IF_ERROR(env.disk.make_folder(path));
-  return sync_folders_above(env.disk, path);
+  const Status synced = sync_folders_above(env.disk, path);
+  // Somebody else has made it, in a folder that may be passed through but not read.
+  return !synced && was_there && synced.error().code == Code::kDenied ? Status() : synced;
 }
 
 }  // namespace understudy

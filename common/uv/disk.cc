@@ -444,7 +444,8 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
     constexpr uint64_t kNameNeeds = 2 << 20;  // XFS refuses one while some hundred KiB are free.
     while (true) {
       int result = call();
-      if (result >= 0 || bytes_code(errno) != Code::kNoSpace || reserve() == nullptr) return result;
+      if (result >= 0 || bytes_code(errno) != Code::kNoSpace) return result;
+      if (std::this_thread::get_id() != loop_thread_ || reserve() == nullptr) return result;
       const int error_number = errno;
       struct statvfs about;
       const bool full = statvfs(folder_of(path).c_str(), &about) == 0 && uint64_t{about.f_bavail} * about.f_frsize < kNameNeeds;
@@ -457,6 +458,7 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
 
   UvLoop& loop_;
   const mode_t file_mask_ = file_mask();
+  const std::thread::id loop_thread_ = std::this_thread::get_id();  // The reserve is not for workers.
 };
 
 }  // namespace

@@ -28,7 +28,6 @@ constexpr auto kPlanAgainBehind = seconds(60);
 constexpr size_t kQueued = 64;               // Moves that wait at once; the plan has the others.
 constexpr uint64_t kBytesOfAFile = 512;      // Beside its content, so that files without any count too.
 constexpr uint64_t kBytesOfAMove = 1 << 20;  // Could be copied in the time that an empty partition takes.
-constexpr uint64_t kFilesLookedAt = 2'000'000;
 constexpr uint32_t kEventsLookedAt = 10'000;
 constexpr int64_t kRetiredShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
 
@@ -39,6 +38,7 @@ Error not_all_know() {
 
 std::string partitions(uint64_t count) { return counted(count, "partition"); }
 
+constexpr const char* kStoppedWords = "partitions move no more, but for pairs that retire";
 constexpr const char* kPausedWords = "; paused, until BALANCE resume";
 
 std::string nothing_to_move(const BalancePlan& plan) {
@@ -58,15 +58,32 @@ bool may_be_joining(const Catalogue& catalogue, const Pair& pair) {
   return pair.files == 0 || (!has_both(pair) && is_doubled(catalogue));
 }
 
+std::vector<wire::Event> last_events(Catalogue* catalogue) {
+  std::vector<wire::Event> events;
+  const uint64_t last = catalogue->last_event();
+  for (const EventRow& row :
+       catalogue->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt)) {
+    if (!events.emplace_back().ParseFromString(row.content)) events.pop_back();
+  }
+  return events;
+}
+
+// The servers that had come when balancing was last stopped. After a retirement their names may be others'.
+std::set<std::string> there_at_last_stop(Catalogue* catalogue) {
+  std::set<std::string> there, at_stop;
+  for (const wire::Event& event : last_events(catalogue)) {
+    if (event.kind() == "registered") there.insert(event.server());
+    if (event.kind() == "balance" && event.text() == kStoppedWords) at_stop = there;
+    if (event.kind() == "retired") there = at_stop = {};
+  }
+  return at_stop;
+}
+
 // Whether the balancing that is under way was begun by a BALANCE. A restore may have forgotten a SETPLACE
 // since.
 bool was_asked_for(Catalogue* catalogue) {
   bool asked = false;
-  const uint64_t last = catalogue->last_event();
-  for (const EventRow& row :
-       catalogue->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt)) {
-    wire::Event event;
-    if (!event.ParseFromString(row.content)) continue;
+  for (const wire::Event& event : last_events(catalogue)) {
     if (event.kind() == "balancing") asked = event.pair().empty();
     if (event.kind() == "stays" || event.kind() == "restored" || event.kind() == "rebuilt") asked = false;
   }
@@ -107,10 +124,10 @@ uint64_t bytes_beyond_room(const Catalogue& catalogue, ServerLinks* links, const
 
 }  // namespace
 
-Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+Balancer::Balancer(Env& env, Options options, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                    FailoverDriver* failover, PartitionMoves* moves)
     : env_(env),
-      by_itself_(by_itself),
+      options_(options),
       catalogue_(catalogue),
       proposer_(proposer),
       links_(links),
@@ -118,8 +135,12 @@ Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* pro
       moves_(moves),
       asked_(catalogue->is_balancing() && was_asked_for(catalogue)),
       wake_(env.executor) {
+  std::optional<std::set<std::string>> stopped;
   for (const auto& [id, pair] : catalogue->pairs()) {
-    if (!may_be_joining(*catalogue, pair)) seen_.insert(id);
+    const bool may_join = may_be_joining(*catalogue, pair);
+    if (may_join && !stopped) stopped = there_at_last_stop(catalogue);
+    const auto was_stopped = [&](ServerId half) { return stopped->contains(catalogue->server(half)->name); };
+    if (!may_join || (has_both(pair) && was_stopped(pair.home) && was_stopped(pair.backup))) seen_.insert(id);
   }
 }
 
@@ -165,14 +186,14 @@ std::string Balancer::names_of_absent() const {
   return names;
 }
 
-// Of some partitions exactly; where there are very many files, of the others by what is left. In between
-// everybody else has their turn.
-Task<std::vector<BalanceUnit>> Balancer::look_at_partitions() {
+// Of the sample's partitions exactly, of the others by what is left. In between everybody else has their
+// turn.
+Task<std::vector<BalanceUnit>> Balancer::look_at_partitions(Look look) {
   std::vector<BalanceUnit> units;
   std::map<PairId, TreeSize> seen;
   uint64_t files = 0;
   uint32_t partition = 0;
-  for (; partition < kPartitions && files < kFilesLookedAt; ++partition) {
+  for (; partition < kPartitions && (look == Look::kAtAll || files < options_.files_sampled); ++partition) {
     const Instant began = env_.clock.now();
     const auto sizes = catalogue_->sizes_of_partition(partition);
     for (const auto& [id, pair] : catalogue_->pairs()) {
@@ -211,8 +232,8 @@ Task<std::vector<BalanceUnit>> Balancer::look_at_partitions() {
   co_return units;
 }
 
-Task<Balancer::Planned> Balancer::make_plan(std::string retires, Aim aim) {
-  auto looking = look_at_partitions();
+Task<Balancer::Planned> Balancer::make_plan(std::string retires, Aim aim, Look look) {
+  auto looking = look_at_partitions(look);
   const std::vector<BalanceUnit> units = co_await looking;
   Planned planned{.pairs = look_at_pairs(retires), .bytes = {}, .plan = {}};
   for (BalancePair& pair : planned.pairs)
@@ -262,7 +283,8 @@ Task<void> Balancer::notice_joined() {
   for (const uint64_t id : part) joined |= seen_.insert(PairId{id}).second;
   uint64_t bytes = 0;
   for (const auto& [id, pair] : catalogue_->pairs()) bytes += pair.bytes + pair.files * kBytesOfAFile;
-  if (!joined || !by_itself_ || catalogue_->is_balancing() || bytes < BalanceOptions().least_bytes) co_return;
+  if (!joined || !options_.by_itself || catalogue_->is_balancing() || bytes < BalanceOptions().least_bytes)
+    co_return;
   auto planning = make_plan("", Aim::kByItself);
   const Planned planned = co_await planning;
   if (planned.plan.moves.empty()) co_return;
@@ -309,11 +331,13 @@ Task<void> Balancer::step() {
   if (planned_ && idle && env_.clock.now() < plan_again_at_) co_return;
   if (!planned_ || idle) {
     took_part_ = part;
-    auto planning = make_plan("", !catalogue_->is_balancing() ? Aim::kOnlyRetiring
-                                  : asked_                    ? Aim::kAsked
-                                                              : Aim::kByItself);
+    planned_ = true;
+    auto planning = catalogue_->is_balancing()
+                        ? make_plan("", asked_ ? Aim::kAsked : Aim::kByItself, Look::kAtAll)
+                        : make_plan("", Aim::kOnlyRetiring);
     Planned planned = co_await planning;
-    planned_ = anew_ = true;
+    if (!planned_) co_return;
+    anew_ = true;
     left_.assign(planned.plan.moves.begin(), planned.plan.moves.end());
     bytes_of_.clear();
     for (const BalanceMove& move : left_) bytes_of_[{move.from, move.partition}] = move.bytes;
@@ -472,7 +496,7 @@ Task<Result<wire::BalanceReply>> Balancer::balance(wire::BalanceRequest request,
     }
     const char* text = action == Request::PAUSE ? "no further partition begins to move until BALANCE resume"
                        : action == Request::RESUME ? "partitions move again"
-                       : action == Request::STOP   ? "partitions move no more, but for pairs that retire"
+                       : action == Request::STOP   ? kStoppedWords
                                                    : "partitions move until each pair has its share";
     CO_RETURN_IF_ERROR(
         co_await propose(std::move(command), action == Request::BEGIN ? "balancing" : "balance", "", text));
@@ -492,7 +516,7 @@ Task<Result<wire::BalanceReply>> Balancer::balance(wire::BalanceRequest request,
 Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, std::string user) {
   if (!proposer_->all_know(kLevelOfMoves)) co_return std::unexpected(not_all_know());
   const Pair* pair = catalogue_->pair(request.pair());
-  std::string text = request.pair() + " stays";
+  std::string text = request.pair() + (request.back() ? " stays" : " has retired");
   if (pair != nullptr && !request.back()) {
     auto planning = make_plan(request.pair(), Aim::kOnlyRetiring);
     const Planned planned = co_await planning;
@@ -501,7 +525,8 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
     const uint64_t no_room_bytes =
         std::max(planned.plan.no_room_bytes,
                  bytes_beyond_room(*catalogue_, links_, *failover_, request.pair(), /*to_the_brim=*/true));
-    if (others && no_room_bytes > 0) {
+    const bool is_repeat = catalogue_->first_answer(from_wire(request.request()), user).has_value();
+    if (others && no_room_bytes > 0 && !is_repeat) {
       for (const BalancePair& one : planned.pairs) {
         if (one.retiring || !one.away) continue;
         co_return fail(Code::kConflict,
@@ -515,7 +540,7 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
                       request.pair(), format_size(no_room_bytes)));
     }
     const Pair* now = catalogue_->pair(request.pair());
-    uint64_t bytes = 0;
+    uint64_t bytes = is_repeat ? planned.plan.no_room_bytes : 0;
     for (const BalanceMove& move : planned.plan.moves)
       bytes += now != nullptr && move.from == number(now->id) ? move.bytes : 0;
     text =
@@ -541,7 +566,7 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
     CO_RETURN_IF_ERROR(co_await stop_moving(request.pair()));
     wire::Command evenly;
     evenly.mutable_set_balance()->set_wanted(true);
-    if (by_itself_) CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(evenly)));
+    if (options_.by_itself) CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(evenly)));
   }
   wire::ChangeReply reply;
   reply.set_raft_index(outcome.raft_index());

@@ -29,8 +29,12 @@ class PartitionMoves;
 
 class Balancer {
  public:
-  // by_itself: a pair that joins gets its share without being asked for. All pointers outlive it.
-  Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+  struct Options {
+    bool by_itself;          // A pair that joins gets its share without being asked for.
+    uint64_t files_sampled;  // For an estimate.
+  };
+  // All pointers outlive it.
+  Balancer(Env& env, Options options, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
            FailoverDriver* failover, PartitionMoves* moves);
 
   // Until destroyed.
@@ -50,9 +54,11 @@ class Balancer {
   };
   // Unasked, it moves nothing that a SETPLACE may have kept: a rebuild forgets those.
   enum class Aim : uint8_t { kOnlyRetiring, kByItself, kAsked };
+  // Evening out by an estimate would send a heavy partition back and forth.
+  enum class Look : bool { kAtSample, kAtAll };
   // retires: as if that pair did, too.
-  Task<Planned> make_plan(std::string retires, Aim aim);
-  Task<std::vector<BalanceUnit>> look_at_partitions();
+  Task<Planned> make_plan(std::string retires, Aim aim, Look look = Look::kAtSample);
+  Task<std::vector<BalanceUnit>> look_at_partitions(Look look);
   std::vector<BalancePair> look_at_pairs(const std::string& retires) const;
   // Who of these may give and get now.
   std::set<uint64_t> taking_part() const;
@@ -76,7 +82,7 @@ class Balancer {
                                              std::string text);
 
   Env& env_;
-  const bool by_itself_;
+  const Options options_;
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
@@ -86,7 +92,7 @@ class Balancer {
   std::set<PairId> seen_;  // Pairs that did not join just now.
 
   // The plan that is being carried out.
-  bool planned_ = false;
+  bool planned_ = false;          // Also while it is being made; ends with what it was made for.
   bool asked_;                    // By a BALANCE.
   bool anew_ = false;             // Nothing of it is in the queue yet.
   std::set<uint64_t> took_part_;  // When it was made.

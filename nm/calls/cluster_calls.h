@@ -65,7 +65,7 @@ class ClusterCalls {
     std::string target;  // Who is to act.
   };
   // NOT_FOUND; CONFLICT: the target is not there.
-  Result<PlannedMove> planned_move(const wire::MovePrimaryRequest& request) const;
+  Result<PlannedMove> planned_move(const wire::MovePrimaryRequest& request, const std::string& user) const;
   struct SomeFiles {
     uint64_t count = 0;
     std::vector<FileId> first;
@@ -83,6 +83,8 @@ class ClusterCalls {
   // `jobs` outlives it.
   Task<std::set<FileId>> with_lost_hints(ServerId half, const std::vector<Job>* jobs);
   // New names whose first version that server may have, unannounced.
+  Task<void> name_lost_with(std::string replaced);
+  Task<Result<wire::ChangeReply>> replaced_before(std::string name, wire::CommandOutcome first);
   Task<SomeFiles> unborn_at(std::string name);
   std::string named(const SomeFiles& files);
   // Whether its last heartbeat came in time.

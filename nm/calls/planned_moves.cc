@@ -23,7 +23,7 @@ Task<bool> answers_now(ServerLinks* links, std::string server) {
 
 }  // namespace
 
-Result<ClusterCalls::PlannedMove> ClusterCalls::planned_move(const wire::MovePrimaryRequest& request) const {
+Result<ClusterCalls::PlannedMove> ClusterCalls::planned_move(const wire::MovePrimaryRequest& request, const std::string& user) const {
   const Pair* pair = nullptr;
   ServerId to = kNoServer;
   switch (request.to()) {
@@ -47,7 +47,8 @@ Result<ClusterCalls::PlannedMove> ClusterCalls::planned_move(const wire::MovePri
   if (target == nullptr) {
     return fail(Code::kConflict, "the pair " + pair->name + " has one server only; nobody could take over");
   }
-  if (!links_->peer(target->name)) {
+  // The client asks again and again while it waits, and what it has begun goes on.
+  if (!links_->peer(target->name) && !catalogue_->first_answer(from_wire(request.request()), user)) {
     return fail(Code::kConflict, target->name + " is not running, or does not answer; nothing was moved: start it, then try again");
   }
   return PlannedMove{pair->name, target->name};
@@ -56,11 +57,11 @@ Result<ClusterCalls::PlannedMove> ClusterCalls::planned_move(const wire::MovePri
 Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimaryRequest request, std::string user) {
   Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kWaitMax);
   Instant end = env_.clock.now() + patience;
-  CO_ASSIGN_OR_RETURN(PlannedMove move, planned_move(request));
+  CO_ASSIGN_OR_RETURN(PlannedMove move, planned_move(request, user));
   {
     OwnChanges::Change plans(&planning_, user, move.pair);
     co_await plans.turn(Progress({}));
-    CO_ASSIGN_OR_RETURN(move, planned_move(request));
+    CO_ASSIGN_OR_RETURN(move, planned_move(request, user));
     const Pair* pair = catalogue_->pair(move.pair);
     const Server* target = catalogue_->server(move.target);
     ServerId wanted = target->id == pair->home ? kNoServer : target->id;

@@ -52,6 +52,11 @@ std::string named_deleted(const std::vector<LostDeleted>& files) {
                      files.size() > kFilesNamed ? ", ..." : "");
 }
 
+std::string keep_old_folder(const std::string& server, const std::string& other) {
+  return fmt::format("{0} is away too: keep {1}'s old folder, if you have it, until {0} runs again", other,
+                     server);
+}
+
 Task<Status> verify_hint(HintPlaces* places, Hint hint) {
   CO_ASSIGN_OR_RETURN(const auto record, co_await places->record_of(hint));
   CO_ASSIGN_OR_RETURN(ChunkRefs top, chunks_of(record.version()));
@@ -76,6 +81,8 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   telling.spawn(Progress::all_the_time(env_, progress));
   co_await changing_members_->acquire(1);
   const SemaphoreTurn turn(changing_members_);
+  if (auto first = catalogue_->first_answer(from_wire(request.request()), user))
+    co_return co_await replaced_before(request.server(), *std::move(first));
   // Versions that wait for the other half, and that only this one has.
   const Server* left = links_->peer(request.server()) ? nullptr : catalogue_->half(request.server()).partner;
   Lacking lacks;
@@ -228,11 +235,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   links_->set_lone_aside(request.server(), {});
   replacing.reset();
   counting_on.reset();
-  // With the acting primary here it is known at once what is lost; else with its return.
-  const auto [now, acts, rests] = catalogue_->halves(outcome->pair());
-  if (acts != nullptr && acts->name == other_name && failover_->monitor().serving(now->name)) {
-    co_await failover_->name_lost(other_name, request.server());
-  }
+  co_await name_lost_with(request.server());
   wire::ChangeReply reply;
   reply.set_raft_index(outcome->raft_index());
   std::string text;
@@ -271,9 +274,34 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   // It may be the other one whose disk is gone.
   if (has_files && !is_last && !links_->peer(other_name)) {
     text += text.empty() ? "" : "; ";
-    text += fmt::format("{0} is away too: keep {1}'s old folder, if you have it, until {0} runs again",
-                        other_name, request.server());
+    text += keep_old_folder(request.server(), other_name);
   }
+  reply.set_text(text);
+  co_return reply;
+}
+
+// With the acting primary here it is known at once what is lost; else with its return.
+Task<void> ClusterCalls::name_lost_with(std::string replaced) {
+  const auto [server, pair, other, acting] = catalogue_->half(replaced);
+  if (acting != nullptr && acting == other && failover_->monitor().serving(pair->name))
+    co_await failover_->name_lost(other->name, replaced);
+}
+
+// What the first answer has counted is not known any more, and a new server may have come since.
+Task<Result<wire::ChangeReply>> ClusterCalls::replaced_before(std::string name, wire::CommandOutcome first) {
+  if (first.code() != 0) co_return fail(code_from_number(first.code()), first.message());
+  if (const Server* server = catalogue_->server(name); server != nullptr && server->replaced)
+    co_await name_lost_with(name);
+  const auto [server, pair, other, acting] = catalogue_->half(name);
+  const bool is_last = other == nullptr || other->replaced;
+  std::string text = "EVENTS and INFO tell what is lost with its earlier disk, if anything is";
+  if (is_last) {
+    text += ", after PROMOTE " + first.pair() + " --force";
+  } else if (!links_->peer(other->name)) {
+    text += "; " + keep_old_folder(name, other->name);
+  }
+  wire::ChangeReply reply;
+  reply.set_raft_index(first.raft_index());
   reply.set_text(text);
   co_return reply;
 }

@@ -393,7 +393,8 @@ class Catalogue {
   bool is_copy() const { return store_->is_copy; }
   bool log_begins_anew() const { return store_->log_begins_anew; }
   // copies.cc: a database that says of itself that it is a copy, of all that is applied now.
-  Task<Status> copy_to(std::string path);
+  // `held` is kept until nothing is done at `path` any more, also if the task is cancelled.
+  Task<Status> copy_to(std::string path, std::shared_ptr<void> held);
   // The same for another name node of the group, which goes on from there; the index of the last command in it. It is complete
   // with note_beginning().
   Task<Result<uint64_t>> copy_for_member(std::string path);

@@ -18,12 +18,13 @@ Status copy_out(SqliteDb& from, const std::string& to, const std::string& vfs, c
   return copy->checkpoint_here();
 }
 
-Task<Status> copy_aside(Env& env, SqliteDb* db, std::string path, const char* then) {
+Task<Status> copy_aside(Env& env, SqliteDb* db, std::string path, const char* then,
+                        std::shared_ptr<void> held = nullptr) {
   // In the simulator one connection has the database alone.
   if (const std::string vfs = env.disk.sqlite_vfs(); !vfs.empty()) co_return copy_out(*db, path, vfs, then);
   auto result = std::make_shared<Status>();
   // Another one sees all that is committed now, and holds up nobody.
-  auto done = env.workers.run([result, from = db->path(), to = std::move(path), then] {
+  auto done = env.workers.run([result, from = db->path(), to = std::move(path), then, held] {
     auto own = SqliteDb::open(from, {.beside_owner = true});
     *result = own ? copy_out(**own, to, "", then) : std::unexpected(own.error());
   });
@@ -33,9 +34,9 @@ Task<Status> copy_aside(Env& env, SqliteDb* db, std::string path, const char* th
 
 }  // namespace
 
-Task<Status> Catalogue::copy_to(std::string path) {
+Task<Status> Catalogue::copy_to(std::string path, std::shared_ptr<void> held) {
   CO_RETURN_IF_ERROR(co_await commit_between_checkpoints());
-  co_return co_await copy_aside(env_, &store_->db(), std::move(path), kIsBackup);
+  co_return co_await copy_aside(env_, &store_->db(), std::move(path), kIsBackup, std::move(held));
 }
 
 Task<Result<uint64_t>> Catalogue::copy_for_member(std::string path) {

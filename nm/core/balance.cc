@@ -4,6 +4,7 @@
 #include <cmath>
 #include <map>
 #include <queue>
+#include <utility>
 
 namespace understudy {
 namespace {
@@ -28,8 +29,9 @@ struct Holder {
   double on_disk() const { return pair->stored_bytes > 0 ? static_cast<double>(pair->stored_bytes) : had; }
   double got = 0;  // By the plan, on its disk.
   double room() const { return static_cast<double>(pair->room_bytes) - got; }
-  // What a byte of its files takes, on average and without their past.
-  double density() const { return had > 0 ? std::min(1.0, on_disk() / had) : 1; }
+  // What a byte of its files takes, on average.
+  double density_with_past() const { return had > 0 ? on_disk() / had : 1; }
+  double density() const { return std::min(1.0, density_with_past()); }
   double excess() const { return bytes - share; }
   double filled() const { return bytes / static_cast<double>(pair->size_bytes); }
 };
@@ -117,15 +119,33 @@ class Planner {
     return taker.on_disk() + leaving_on_disk_ <= kFilledAtMost * static_cast<double>(taker.pair->size_bytes);
   }
 
-  void find_place(const BalanceUnit& unit, Holder* from) {
-    const Holder* to = takers_.empty() ? nullptr : &holders_[takers_.top().second];
-    const double filled = to == nullptr ? 0 : to->bytes + static_cast<double>(unit.bytes);
-    if (to == nullptr ||
-        (filled > kFilledAtMost * static_cast<double>(to->pair->size_bytes) && !could_take_all(*to))) {
-      plan_.no_room_bytes += unit.bytes;
-    } else {
-      move(unit, from);
+  bool is_large_enough(const Holder& taker, const BalanceUnit& unit) const {
+    const double filled = taker.bytes + static_cast<double>(unit.bytes);
+    return filled <= kFilledAtMost * static_cast<double>(taker.pair->size_bytes) || could_take_all(taker);
+  }
+
+  // Brings the emptiest taker that `fits` to the top. Those before it go to `passed`.
+  bool find_taker(std::vector<Ranked>* passed, const auto& fits) {
+    for (const Ranked& taker : std::exchange(*passed, {})) takers_.push(taker);
+    for (; !takers_.empty(); takers_.pop()) {
+      if (fits(holders_[takers_.top().second])) return true;
+      passed->push_back(takers_.top());
     }
+    return false;
+  }
+
+  // Where the disk has room now; else where it may get some.
+  void find_place(const BalanceUnit& unit, Holder* from) {
+    const double on_disk = static_cast<double>(unit.bytes) * from->density_with_past();
+    const auto is_large = [&](const Holder& taker) { return is_large_enough(taker, unit); };
+    const auto has_room = [&](const Holder& taker) { return is_large(taker) && taker.room() > on_disk; };
+    std::vector<Ranked> passed;
+    if (find_taker(&passed, has_room) || find_taker(&passed, is_large)) {
+      move(unit, from, on_disk);
+    } else {
+      plan_.no_room_bytes += unit.bytes;
+    }
+    for (const Ranked& taker : passed) takers_.push(taker);
   }
 
   // How much has to move: what is too much somewhere, or missing somewhere, beyond what is tolerated.
@@ -186,7 +206,7 @@ class Planner {
       from->next = static_cast<size_t>(helpful - from->units.begin());
       const BalanceUnit& unit = *from->units[from->next++];
       *left -= static_cast<double>(unit.bytes);
-      move(unit, from);
+      move(unit, from, static_cast<double>(unit.bytes) * from->density());
       givers.push({first(*from, 1), giver});
     }
     return unfit;
@@ -206,14 +226,14 @@ class Planner {
   }
 
   // To the first of the takers.
-  void move(const BalanceUnit& unit, Holder* from) {
+  void move(const BalanceUnit& unit, Holder* from, double on_disk) {
     Holder* to = &holders_[takers_.top().second];
     plan_.moves.push_back({unit.partition, from->pair->pair, to->pair->pair, unit.bytes});
     plan_.bytes += unit.bytes;
     --(stays_in_place(unit.partition) ? from->in_place : from->others);
     from->bytes -= static_cast<double>(unit.bytes);
     to->bytes += static_cast<double>(unit.bytes);
-    to->got += static_cast<double>(unit.bytes) * from->density();
+    to->got += on_disk;
     takers_.pop();
     takers_.push({first(*to, -1), to->pair->pair});
   }

@@ -4,6 +4,8 @@
 // It has the catalogue as it is at one instant, and the files by which the cluster knows its name node. The
 // Raft log begins anew behind it, and contents that wait for an absent storage server (hints/) are not
 // copied: the servers have them.
+//
+// Only workers touch the copy's place: it may be on a disk that sleeps, or on a server that does not answer.
 #pragma once
 
 #include <functional>
@@ -23,8 +25,10 @@ struct BackupOrder {
   std::string data_folder;
   std::string to;
   RequestId request;
-  std::vector<std::string> private_folders{};  // No copy would last there.
-  std::function<std::string(const std::string&)> behind_links{};
+  std::vector<std::string> private_folders{};                     // No copy would last there.
+  std::function<std::string(const std::string&)> behind_links{};  // Is called on a worker.
+  Bytes authority{};             // As it is in use, whatever has become of its file. Empty: there is none.
+  std::shared_ptr<void> held{};  // By each worker, for as long as it touches the copy.
 };
 
 struct Backup {

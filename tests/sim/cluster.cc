@@ -63,7 +63,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
                                             "--retain-versions",
                                             "--retain-age", "--retain-deleted", "--durability", "--replication-path",
                                             "--hints", "--hint-interval", "--hint-ttl", "--hint-bytes", "--session-life",
-                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--compress", "--reserve", "--join", "--alone", "--clients",
+                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--balance-sample", "--compress", "--reserve", "--join", "--alone", "--clients",
                                             "--certificate-lifetime"}));
   NameNodeOptions options;
   options.folder = arguments.text("--data", "/data");
@@ -89,6 +89,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
   options.resync_bytes_per_s = std::strtoull(arguments.text("--resync-rate", "0").c_str(), nullptr, 10);
   options.compress = arguments.text("--compress", "on") != "off";
   options.move_bytes_per_s = std::strtoull(arguments.text("--move-rate", "0").c_str(), nullptr, 10);
+  options.balance_sample = std::strtoull(arguments.text("--balance-sample", "2000000").c_str(), nullptr, 10);
   auto& durability = options.durability;
   durability.sync = arguments.text("--durability", "async") == "sync";
   durability.direct = arguments.text("--replication-path", "relay") == "direct";
