@@ -38,7 +38,6 @@ class Echo : public PeerHandler {
     if (between) {
       co_await room_left_.wait();
       co_await peer->flush();
-      co_await yield_now(env_);
     }
     AnswerRoom room(peer, PeerCrowd::kAnswersMax / 2);
     if (!room.try_take()) CO_RETURN_IF_ERROR(co_await room.take());
