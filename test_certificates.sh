@@ -14,8 +14,10 @@ refused 'a token that is none' 1 '^error: INVALID: .*not a join token' "$ss" --n
 sed 's/join:1:....../join:1:000000/' "$cluster/nm1/join-token" >"$folder/forged"
 refused 'a forged token' 1 '^error: UNAUTHENTICATED: the join token' "$ss" --name ss1 --data "$folder/e3" --nm "$at" --join-token "$folder/forged"
 start_ss ss1 --join-token "$cluster/nm1/join-token"
-start_ss ss1_backup --join-token "$cluster/nm1/join-token"
-check 'a pair joins by token' until_true 30 both_in_sync
+# No name server is asked for such a name.
+refused 'a name node whose host nobody knows' 1 '^error: INVALID: cannot connect to no..host' "$ss" --name ss1_backup --data "$folder/e5" --nm no..host:1 --join-token "$cluster/nm1/join-token"
+at=no..host:1,$at start_ss ss1_backup --join-token "$cluster/nm1/join-token"
+check 'a pair joins by token, also past such a one' until_true 30 both_in_sync
 understudy() { "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" "$@"; }
 check "a server's key is readable by its owner only" [ "$(stat -c %a "$cluster/ss1/server.pem")" = 600 ]
 refused 'a name that has a key' 1 '^error: UNAUTHENTICATED: ss1 has a key already' "$ss" --name ss1 --data "$folder/e4" --nm "$at" --join-token "$cluster/nm1/join-token"
@@ -27,8 +29,8 @@ refused "another cluster's token" 1 '^error: INVALID: this is cluster' "$ss" --n
   --nm "$(cat "$cluster/other/address")" --join-token "$cluster/other/join-token"
 check 'leaves a server its certificate' cmp "$cluster/ss1_backup/server.pem" "$folder/own.pem"
 end_by TERM other
-start_ss ss1_backup
-check 'with which it returns' until_true 30 both_in_sync
+start_ss ss1_backup --join-token "$folder/nonsense"
+check 'with which it returns, whatever its token has become' until_true 30 both_in_sync
 check 'no secret in a log' [ -z "$(grep -rlF "$(cut -d: -f4 "$cluster/nm1/join-token")" "$cluster"/*/log "$folder"/output.*)" ]
 
 # ---- Clients.

@@ -99,8 +99,8 @@ if plug_in xfs 400M; then
   waits_for_disk() { grep -qs '^State:[[:space:]]*D' "/proc/$(pid_of nm1)"/task/*/status; }
   fsfreeze -f "$disk"
   understudy --timeout 60s BACKUP "$disk/copy" >/dev/null 2>&1 &
-  until_true 20 waits_for_disk
-  check 'while a BACKUP waits for that disk, the name node serves' timeout 20 "$bin/understudy" --data "$cluster" PUT README.md /meanwhile
+  check 'a BACKUP waits for that disk' until_true 20 waits_for_disk
+  check 'while the name node serves' timeout 20 "$bin/understudy" --data "$cluster" PUT README.md /meanwhile
   fsfreeze -u "$disk"
   if wait $!; then ok 'and the copy is made in the end'; else not_ok 'and the copy is made in the end'; fi
   pull_out

@@ -49,6 +49,10 @@ for broken in nm1 nm2; do
 done
 understudy -q down
 
+check 'an option with which nm1 does not start' fails_with 'nm1 ended at once' understudy up --listen 127.0.0.1:99999 --retain-deleted 4d
+check 'starts nothing else' test ! -e "$cluster/nm2/pid"
+check 'and is not kept' grep -x retain-deleted=3d "$cluster/name-node-options"
+
 mv "$cluster/nm1" "$folder/other-disk" && ln -s ../other-disk "$cluster/nm1"
 check 'all start' understudy up
 check 'nm1 makes a copy in its own folder' until_true 30 eval 'understudy NAMENODES --lead nm1 && understudy BACKUP && ls "$cluster"/nm1/backups/*/catalogue.db'
@@ -56,7 +60,18 @@ pid=$(pid_of nm1)
 echo earlier >"$cluster/nm1/audit.1"
 check 'it is taken out' until_true 30 eval 'understudy NAMENODES --lead nm2 && understudy NAMENODES --remove nm1'
 check 'and ends' until_true 30 ended "$pid"
+touch "$cluster/nm1/notes"
+check "no new one begins beside somebody's files" fails_with 'notes is no name node' understudy up
+check 'and nothing is removed' ls "$cluster"/nm1/{notes,catalogue.db}
+rm "$cluster/nm1/notes"
 check 'a new one takes its place' eval 'understudy up && until_true 30 voting 3'
 check 'on the same disk' test -L "$cluster/nm1"
 check 'beside its copies and its audit trail' ls "$cluster"/nm1/backups/*/catalogue.db "$cluster/nm1/audit.1"
+
+# No name server is asked for such a name.
+understudy -q NAMENODES --lead nm2
+"$bin/understudy-nm" --data "$folder/fourth" --listen 127.0.0.1:0 --join "no..host:1,$(cat "$cluster/nm2/address")" \
+  --join-token "$cluster/nm2/name-node-token" >/dev/null 2>&1 &
+disown
+check 'a name node joins past one whose host nobody knows' until_true 30 voting 4
 finish

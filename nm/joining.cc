@@ -4,6 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/env/unknown_host.h"
 #include "common/tls/tls_net.h"
 #include "common/wire/call.h"
 #include "common/wire/name_nodes.pb.h"
@@ -86,6 +87,7 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
   Duration again = kJoinAgainMin;
   Address next;
   std::string told;
+  size_t unknown_hosts = 0;  // In a row.
   for (size_t turn = 0; !*options.stopped; ++turn) {
     const Address address =
         next.empty() ? options.name_nodes[turn % options.name_nodes.size()] : std::exchange(next, {});
@@ -103,9 +105,12 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
       log_info("joins the name nodes as " + identity.name());
       co_return identity;
     }
+    unknown_hosts = !asked && is_unknown_host(asked.error()) ? unknown_hosts + 1 : 0;
+    const bool others_may_be_known = unknown_hosts > 0 && unknown_hosts < options.name_nodes.size();
     if (asked) {
       next = asked->leader;
-    } else if (const Code code = asked.error().code; code != Code::kUnavailable && code != Code::kNoSpace) {
+    } else if (const Code code = asked.error().code;
+               code != Code::kUnavailable && code != Code::kNoSpace && !others_may_be_known) {
       const std::string& why = asked.error().message;
       co_return fail(
           code, why + (why.ends_with("not this cluster's") ? of_other_authority(options.token_file) : ""));

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/lasting_files.h"
+#include "common/base/name_node_files.h"
 #include "common/base/log_once.h"
 #include "common/base/path.h"
 #include "common/env/wait_until.h"

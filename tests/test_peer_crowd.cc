@@ -202,6 +202,7 @@ TEST_F(PeerCrowdTest, RefusalsThatNobodyReadsAreBounded) {
   const auto sent = connection->write({std::move(requests)});
   world_.run_for(5s);
   EXPECT_FALSE(server_.crowd->takes_answers()) << "they count";
+  EXPECT_FALSE(server_.crowd->full()) << "and no further request is taken";
 }
 
 TEST_F(PeerCrowdTest, WhoSaysNothingIsClosed) {

@@ -63,6 +63,20 @@ TEST_F(PoorNameNode, FollowersHaveTheirLogsOfHintsBeforeTheyLead) {
   EXPECT_TRUE(world_.run_until([&] { return disk.info("/data/hints").has_value(); }, 10s));
 }
 
+TEST_F(PoorNameNode, WhatIsSentToOneThatHangsDoesNotPileUp) {
+  ASSERT_EQ(cluster_.leader(), "nm");
+  kill("ss1");
+  kill("ss1_backup");
+  world_.pause(*world_.find_process("nm3"));
+  world_.run_for(1h);
+  const uint64_t before = world_.net().bytes_delivered();
+  world_.resume(*world_.find_process("nm3"));
+  world_.run_for(5s);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 1u << 20);
+  kill("nm2");
+  perform("CREATEFOLDER /g");
+}
+
 TEST_F(PoorNameNode, ASlowOneTakesTheLeadForASyncWrite) {
   slow_down("nm3", 1s);
   let_nm3_lead();

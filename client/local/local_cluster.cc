@@ -17,7 +17,8 @@
 #include "client/shell/options.h"
 #include "client/shell/shell.h"
 #include "common/base/json.h"
-#include "common/base/lasting_files.h"
+#include "common/base/name_node_files.h"
+#include "common/base/path.h"
 #include "common/tls/certificates.h"
 
 namespace understudy::client {
@@ -169,13 +170,17 @@ void wait_for_token(const fs::path& data, fs::file_time_type started) {
 Status clear_name_node(const fs::path& folder) {
   std::error_code error;
   if (!has_file(folder, "removed")) return {};
-  if (const std::string password = text_of(folder / "admin-credentials"); !password.empty()) {
-    RETURN_IF_ERROR(replace_text(folder.parent_path() / "admin-credentials", password, 0600));  // No other name node has it.
-  }
   std::vector<fs::path> going;
   for (const auto& entry : fs::directory_iterator(folder, error)) {
     const std::string name = entry.path().filename().string();
-    if (name != "removed" && !outlasts_name_node(name)) going.push_back(entry.path());
+    if (name == "removed" || outlasts_name_node(name)) continue;
+    if (!ends_with_name_node(name)) {
+      return fail(Code::kConflict, printable(entry.path().string()) + " is no name node's; move it away, so that a new one can begin in that folder");
+    }
+    going.push_back(entry.path());
+  }
+  if (const std::string password = text_of(folder / "admin-credentials"); !password.empty()) {
+    RETURN_IF_ERROR(replace_text(folder.parent_path() / "admin-credentials", password, 0600));  // No other name node has it.
   }
   going.push_back(folder / "removed");  // Last: whoever is cut short here begins again.
   for (const fs::path& path : going) {
@@ -220,7 +225,8 @@ class ClusterStart {
   Result<StartedCluster> run(const WaitForNames& wait_for_names) {
     const bool had_catalogue = has_file(data_ / "nm1", "catalogue.db");
     auto first = first_name_node(had_catalogue);
-    if (!first && (alone_ || known_.empty() || is_wrong_option(first.error()))) return std::unexpected(std::move(first).error());
+    // The cause may be an option that it was given just now.
+    if (!first && (alone_ || known_.empty() || wanted_ != kept_ || is_wrong_option(first.error()))) return std::unexpected(error_.value_or(first.error()));
     if (!first) failed("nm1", first.error());
     cluster_.name_nodes = {first ? *first : known_.begin()->second};
     // A name node that is rebuilt, or on a copy of its folder, lets nobody join until the storage servers of before have made it whole.
@@ -264,11 +270,12 @@ class ClusterStart {
     }
   }
 
-  // Options are kept once a name node has taken them.
+  // Options are kept once a name node has taken them, unless another has failed by then.
   Result<Address> start_name_node(const std::string& name, std::vector<std::string> arguments) {
     ASSIGN_OR_RETURN(Address address, start_server((data_ / name).string(), name, std::move(arguments)));
     cluster_.started.push_back(name);
-    if (wanted_ != kept_) RETURN_IF_ERROR(keep_options(data_, wanted_));
+    if (wanted_ == kept_ || error_) return address;
+    RETURN_IF_ERROR(keep_options(data_, wanted_));
     kept_ = wanted_;
     return address;
   }

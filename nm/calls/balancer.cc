@@ -25,6 +25,7 @@ using std::chrono::seconds;
 constexpr Duration kLookEvery = seconds(1);
 constexpr Duration kQueueLookedAtEvery = milliseconds(50);
 constexpr auto kPlanAgainBehind = seconds(60);
+constexpr int kRestsPerPlanning = 10;        // And so many times as long as the last plan took.
 constexpr size_t kQueued = 64;               // Moves that wait at once; the plan has the others.
 constexpr uint64_t kBytesOfAFile = 512;      // Beside its content, so that files without any count too.
 constexpr uint64_t kBytesOfAMove = 1 << 20;  // Could be copied in the time that an empty partition takes.
@@ -68,13 +69,15 @@ std::vector<wire::Event> last_events(Catalogue* catalogue) {
   return events;
 }
 
-// The servers that had come when balancing was last stopped. After a retirement their names may be others'.
+// The servers that had come when balancing was last stopped. A retired pair's name may be another one's now.
 std::set<std::string> there_at_last_stop(Catalogue* catalogue) {
   std::set<std::string> there, at_stop;
   for (const wire::Event& event : last_events(catalogue)) {
     if (event.kind() == "registered") there.insert(event.server());
     if (event.kind() == "balance" && event.text() == kStoppedWords) at_stop = there;
-    if (event.kind() == "retired") there = at_stop = {};
+    if (event.kind() != "retired") continue;
+    there.erase(event.pair());
+    at_stop.erase(event.pair());
   }
   return at_stop;
 }
@@ -332,6 +335,7 @@ Task<void> Balancer::step() {
   if (!planned_ || idle) {
     took_part_ = part;
     planned_ = true;
+    const Instant began = env_.clock.now();
     auto planning = catalogue_->is_balancing()
                         ? make_plan("", asked_ ? Aim::kAsked : Aim::kByItself, Look::kAtAll)
                         : make_plan("", Aim::kOnlyRetiring);
@@ -341,7 +345,11 @@ Task<void> Balancer::step() {
     left_.assign(planned.plan.moves.begin(), planned.plan.moves.end());
     bytes_of_.clear();
     for (const BalanceMove& move : left_) bytes_of_[{move.from, move.partition}] = move.bytes;
-    if (left_.empty() && catalogue_->moves().empty()) co_return co_await finish(std::move(planned.plan));
+    if (left_.empty() && catalogue_->moves().empty()) {
+      const Instant now = env_.clock.now();
+      plan_again_at_ = now + std::max<Duration>(kPlanAgainBehind, kRestsPerPlanning * (now - began));
+      co_return co_await finish(std::move(planned.plan));
+    }
     waits_for_.clear();
     plan_again_at_ = {};
     if (began_left_.moves == 0) {
@@ -386,7 +394,6 @@ Task<void> Balancer::queue_moves(size_t count) {
 
 // Nothing is left to move, or can be moved now.
 Task<void> Balancer::finish(BalancePlan plan) {
-  plan_again_at_ = env_.clock.now() + kPlanAgainBehind;
   const std::string absent = names_of_absent();
   std::string halves;
   for (const auto& [id, pair] : catalogue_->pairs()) {

@@ -5,7 +5,8 @@
 // Raft log begins anew behind it, and contents that wait for an absent storage server (hints/) are not
 // copied: the servers have them.
 //
-// Only workers touch the copy's place: it may be on a disk that sleeps, or on a server that does not answer.
+// Only workers wait for the copy's place: it may be on a disk that sleeps, or on a server that does not
+// answer.
 #pragma once
 
 #include <functional>

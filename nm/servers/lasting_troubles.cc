@@ -50,7 +50,8 @@ void LastingTroubles::look_at_pair(const wire::PairStatus& pair, Duration limit,
     if (is_given_up(*server)) {
       why = member.server() + " was given up, and no other has come";
     } else if (server->failed) {
-      has_own_event = true;
+      has_own_event |= troubles_->is_missed(server->name);
+      why = member.server() + " is away";
     } else if (!member.in_sync()) {
       why = member.server() + " is not in sync";
     }
@@ -59,7 +60,8 @@ void LastingTroubles::look_at_pair(const wire::PairStatus& pair, Duration limit,
   if (why.empty() || has_own_event || is_empty) {
     at_risk_since_.erase(name);
     if (!troubles_->is_at_risk(name)) return;
-    if (why.empty() && !has_own_event) {
+    const auto has_damage = [](const wire::MemberStatus& member) { return member.scrub().damaged() > 0; };
+    if (why.empty() && std::ranges::none_of(pair.members(), has_damage)) {
       add_event(told, "on-both", name, "", "the files of pair " + name + " are on both machines again");
     } else if (is_empty) {
       add_event(told, "on-both", name, "", "pair " + name + " has no files any more");

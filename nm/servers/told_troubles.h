@@ -27,6 +27,11 @@ class ToldTroubles {
     read();
     return at_risk_.contains(pair);
   }
+  // Of a storage server. One that does not come to a restore counts as failed without such an event.
+  bool is_missed(const std::string& server) {
+    read();
+    return missed_.contains(server);
+  }
   // Storage servers whose last word is `left`, with the id of that event.
   const std::map<std::string, uint64_t>& stopped() {
     read();
@@ -53,13 +58,15 @@ class ToldTroubles {
     if (event.kind() == "name-node-back") away_.erase(event.server());
     if (event.kind() == "at-risk") at_risk_.insert(event.pair());
     if (event.kind() == "on-both" || event.kind() == "retired") at_risk_.erase(event.pair());
+    if (event.kind() == "failed" || event.kind() == "left") missed_.insert(event.server());
+    if (event.kind() == "registered") missed_.erase(event.server());
     if (event.kind() == "left") stopped_[event.server()] = row.id;
     if (event.kind() == "registered" || event.kind() == "still-stopped") stopped_.erase(event.server());
   }
 
   Catalogue* catalogue_;
   uint64_t read_upto_ = 0;
-  std::set<std::string> full_, away_, at_risk_;
+  std::set<std::string> full_, away_, at_risk_, missed_;
   std::map<std::string, uint64_t> stopped_;
 };
 

@@ -6,6 +6,7 @@
 #include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/env/unknown_host.h"
 #include "common/tls/certificates.h"
 #include "common/tls/tls_net.h"
 #include "common/wire/call.h"
@@ -37,7 +38,12 @@ Enrollment::Enrollment(Env& env, EnrollmentOptions options, TlsNet* tls) : env_(
 Task<Status> Enrollment::begin(std::string cluster_id) {
   Status loaded = co_await load();
   if (!loaded && loaded.error().code != Code::kNotFound) co_return loaded;
-  CO_ASSIGN_OR_RETURN(auto token, co_await read_token());
+  auto read = co_await read_token();
+  if (!read && loaded) {
+    log_warning(read.error().message + "; going on with the certificate");
+    co_return Status();
+  }
+  CO_ASSIGN_OR_RETURN(auto token, std::move(read));
   // A token of another authority than the one known: the cluster may have a new one, and the operator says so.
   bool other_cluster = loaded && token && leads_elsewhere(*token);
   // One that has expired is renewed over the connection, like any other: nobody is refused for what a clock says.
@@ -133,10 +139,12 @@ Task<Result<std::optional<JoinToken>>> Enrollment::read_token() {
 Task<Enrollment::Joining> Enrollment::join_anywhere(JoinToken token, std::string cluster_id) {
   const bool has_certificate = generation_ != 0;
   Joining all{.other_authority = true};
+  size_t unknown_hosts = 0;
   // Each may add the one that leads.
   for (size_t next = 0; next < options_.name_nodes.size(); ++next) {
     Joining one = co_await join(options_.name_nodes[next], token, cluster_id);
-    if (one.status || one.refused) co_return one;
+    if (one.status) co_return one;
+    if (one.refused && (!is_unknown_host(one.status.error()) || ++unknown_hosts == options_.name_nodes.size())) co_return one;
     if (all.status || one.other_authority) all.status = std::move(one.status);
     all.other_authority = all.other_authority && one.other_authority;
   }
