@@ -81,6 +81,17 @@ make_room
 check 'all start with room' understudy up
 check 'and take back what they said before' until_true 20 told disk-has-room $servers
 
+# ---- Somebody has read the catalogue for long, and nothing is written afterwards.
+write_ahead_is() { [ "$(stat -c %s "$cluster/nm1/catalogue.db-wal")" "$@" ]; }
+churn() { understudy PUT -r "$folder/many" /many && understudy DELETEFOLDER -r /many && understudy PURGE -a && write_ahead_is -gt 3000000; }
+mkdir "$folder/many" && touch "$folder/many/"{1..500}
+coproc reader { sqlite3 "$cluster/nm1/catalogue.db"; }
+echo 'BEGIN; SELECT count(*) FROM nodes;' >&"${reader[1]}" && read -r -u "${reader[0]}"
+check "a reader lets SQLite's log grow" until_true 60 churn
+check 'all has settled' understudy WAIT
+echo .quit >&"${reader[1]}"
+check 'without it that space comes back' until_true 30 write_ahead_is -lt 2000000
+
 # ---- Bytes are free, but no inodes.
 shown_without_inodes() { # SERVER ITS_LINE
   mkdir -p "$cluster/$1/many" && touch "$cluster/$1/many/"{1..500} 2>/dev/null

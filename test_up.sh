@@ -39,11 +39,12 @@ check 'three vote' until_true 30 voting 3
 end_by KILL nm1
 check 'the same if the first one is started' says 'nm2, nm3 run already' understudy up --retain-deleted 3d
 
+at=$(cat "$cluster/nm1/address")
 for broken in nm1 nm2; do
   understudy -q down
   mv "$cluster/$broken/authority.pem" "$folder/authority"
   echo junk >"$cluster/$broken/authority.pem"
-  check "$broken cannot start" fails_with "$broken ended at once*nm3, ss1, ss1_backup" understudy up
+  check "$broken cannot start" fails_with "$broken ended at once*nm3, ss1, ss1_backup" understudy up --listen "$at"
   check 'and the others serve' until_true 30 understudy --timeout 1s PUT README.md /file
   mv "$folder/authority" "$cluster/$broken/authority.pem"
 done

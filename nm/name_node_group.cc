@@ -539,7 +539,8 @@ Task<void> NameNode::let_go_of_hints() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtHintsEvery);
     co_await pause;
-    if (!leading_ && raft_->raft().room() != raft::Room::kEnough) co_await let_go_of_hints_as_told();
+    const bool lacks_room = raft_->raft().room() != raft::Room::kEnough || fetch_error_ == kNoRoomForCopy;
+    if (!leading_ && lacks_room) co_await let_go_of_hints_as_told();
     // Also if it has none: to make their logs takes twenty syncs, for which everybody would wait when it
     // begins to lead.
     if (leading_ || !decided() || !co_await open_hints()) continue;
@@ -572,8 +573,10 @@ Task<void> NameNode::fetch_all(raft::MemberId from) {
   co_await turn;
   const std::string path = options_.folder + kIncoming;
   Attempt attempt(env_, &fetches_);
+  uint64_t size = 0;
   auto fetching = while_it_leads(
-      env_, raft_.get(), from, fetch_catalogue(env_, members_.get(), from, path, {.outlasts_breaks = true}));
+      env_, raft_.get(), from,
+      fetch_catalogue(env_, members_.get(), from, path, {.outlasts_breaks = true, .size_outliving = &size}));
   auto fetched = co_await fetching;
   if (!fetched) {
     if (std::exchange(fetch_error_, fetched.error().message) != fetch_error_) {
@@ -583,6 +586,7 @@ Task<void> NameNode::fetch_all(raft::MemberId from) {
     // It is offered again with the next heartbeat, and each time made anew by who leads.
     auto pause = sleep_for(env_, fetch_again_);
     co_await pause;
+    if (fetch_error_ == kNoRoomForCopy) co_await until_copy_fits(env_, options_.folder, size);
     fetch_again_ = std::min(fetch_again_ * 2, kFetchAgainMax);
     raft_->fetch_failed();
     co_return;

@@ -34,6 +34,7 @@ LIST
 for_tests=$(sed 's/ *#.*//' <<'LIST'
 libgtest-dev
 libgmock-dev
+sqlite3               # a reader beside the name node
 libclang-rt-19-dev    # sanitizers, fuzzers, and the counting for MODE=tuned
 clang-format-19       # the style of new files
 clang-tidy-19

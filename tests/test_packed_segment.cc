@@ -204,6 +204,8 @@ Task<void> scan_and_pack(Written* written) {
   if (!packed) written->wrong = packed.error().to_string();
   if ((*written->log->closed_segments()).size() != 1) written->wrong = "not one packed segment";
   if (*written->log->stored_bytes() >= before) written->wrong = "nothing was given back";
+  const ClosedSegment only = written->log->closed_segments()->front();
+  if (*written->log->stored_bytes() != only.bytes + number(written->log->durable_end()) - number(only.end)) written->wrong = "its bytes";
   auto at = co_await written->log->packed_header(written->at[0]);
   if (!at || at->packed_at != written->log->durable_end()) written->wrong = "packed_at";
   for (uint64_t from = 0; from < 200; from += 17) {

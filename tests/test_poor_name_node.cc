@@ -8,6 +8,31 @@
 namespace understudy::sim {
 namespace {
 
+class SmallNameNode : public OnePair {};
+
+TEST_F(SmallNameNode, ItBeginsNoCatalogueThatDoesNotFit) {
+  const std::vector<std::string> short_log = {"--snapshot-entries", "30"};
+  start({}, short_log);
+  for (const char* name : {"nm2", "nm3"}) {
+    cluster_.start(name, short_log);
+    world_.run_for(5s);
+  }
+  world_.kill(*world_.find_process("nm3"));
+  for (int n = 0; n < 3000; ++n) perform(fmt::format("CREATEFOLDER /{:0>250}", n));
+  cluster_.start("nm3", short_log);
+  world_.host("nm3").disk.leave_free(1'200'000);
+  Disk& disk = world_.find_process("nm3")->env().disk;
+  const auto is_written = [&] {
+    return disk.info("/data/catalogue.incoming").value_or(FileInfo{}).size_bytes > 0;
+  };
+  EXPECT_FALSE(world_.run_until(is_written, 1min));
+  const uint64_t before = world_.net().bytes_delivered();
+  world_.run_for(3min);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 3u << 20) << "nor is one made for it again and again";
+  world_.host("nm3").disk.set_quota(std::nullopt);
+  EXPECT_TRUE(world_.run_until(is_written, 5s));
+}
+
 class PoorNameNode : public OnePair {
  protected:
   PoorNameNode() {

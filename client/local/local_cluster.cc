@@ -224,9 +224,10 @@ class ClusterStart {
 
   Result<StartedCluster> run(const WaitForNames& wait_for_names) {
     const bool had_catalogue = has_file(data_ / "nm1", "catalogue.db");
+    const bool got_options = !known_.empty() && has_new_options();
     auto first = first_name_node(had_catalogue);
     // The cause may be an option that it was given just now.
-    if (!first && (alone_ || known_.empty() || wanted_ != kept_ || is_wrong_option(first.error()))) return std::unexpected(error_.value_or(first.error()));
+    if (!first && (alone_ || known_.empty() || got_options || is_wrong_option(first.error()))) return std::unexpected(error_.value_or(first.error()));
     if (!first) failed("nm1", first.error());
     cluster_.name_nodes = {first ? *first : known_.begin()->second};
     // A name node that is rebuilt, or on a copy of its folder, lets nobody join until the storage servers of before have made it whole.
@@ -256,6 +257,14 @@ class ClusterStart {
   void failed(const std::string& name, const Error& error) {
     if (!error_) error_ = error;
     failed_.push_back(name);
+  }
+
+  // --listen is not kept, and some give it each time.
+  bool has_new_options() const {
+    const auto port_of = [](const Address& address) { return address.substr(address.rfind(':') + 1); };
+    OptionValues given = wanted_;
+    if (given.contains("--listen") && port_of(given["--listen"]) == port_of(known_.begin()->second)) given.erase("--listen");
+    return given != kept_;
   }
 
   bool has_joined(const std::string& storage_server) const {

@@ -83,6 +83,19 @@ bool SegmentFiles::is_packed(Lsn base) const {
   return found != segments_.end() && found->second.packed_end;
 }
 
+Result<uint64_t> SegmentFiles::closed_bytes() {
+  const bool has_only_grown = counted_.first == first() && counted_.packings == packings_ && segments_.contains(counted_.upto);
+  if (!has_only_grown) counted_ = {.first = first(), .upto = first(), .packings = packings_};
+  for (auto at = segments_.find(counted_.upto); at->first != last(); counted_.upto = (++at)->first) {
+    uint64_t bytes = at->second.packed_end ? at->second.bytes : number(std::next(at)->first) - number(at->first);
+    if (at->second.packed_end && bytes == 0) {
+      ASSIGN_OR_RETURN(bytes, packed_bytes(at->first));
+    }
+    counted_.bytes += bytes;
+  }
+  return counted_.bytes;
+}
+
 Result<uint64_t> SegmentFiles::packed_bytes(Lsn base) {
   Segment& segment = segments_.at(base);
   if (segment.bytes == 0) {

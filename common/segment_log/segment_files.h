@@ -86,6 +86,8 @@ class SegmentFiles {
   bool is_packed(Lsn base) const;
   // Of a packed one: what it takes on the disk.
   Result<uint64_t> packed_bytes(Lsn base);
+  // What all but the last one take. Each heartbeat asks, and a terabyte has 16,000.
+  Result<uint64_t> closed_bytes();
 
   const std::string& folder() const { return folder_; }
   // Of the file that holds the segment now; of a plain one if there is none.
@@ -116,6 +118,13 @@ class SegmentFiles {
   std::list<Lsn> uses_;  // The open ones, the most recently used last.
   uint64_t table_bytes_ = 0;
   uint64_t packings_ = 0;
+  struct Counted {
+    Lsn first = kNoLsn;
+    Lsn upto = kNoLsn;
+    uint64_t packings = 0;
+    uint64_t bytes = 0;
+  };
+  Counted counted_;  // By closed_bytes().
   std::string leaving_;  // No part of the log any more, and perhaps still on the disk: the next one must not go before it.
   Lsn looked_upto_ = kNoLsn;
   StoreId recover_as_;

@@ -446,10 +446,8 @@ bool SegmentLog::is_cut_short(Lsn base) const {
 }
 
 Result<uint64_t> SegmentLog::stored_bytes() const {
-  ASSIGN_OR_RETURN(auto closed, closed_segments());
-  uint64_t bytes = number(durable_end()) - number(files_->last());
-  for (const auto& segment : closed) bytes += segment.bytes;
-  return bytes;
+  ASSIGN_OR_RETURN(const uint64_t closed, files_->closed_bytes());
+  return closed + number(durable_end()) - number(files_->last());
 }
 
 Task<Result<PackedHeader>> SegmentLog::packed_header(Lsn lsn) {

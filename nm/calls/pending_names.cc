@@ -23,8 +23,10 @@ constexpr auto kWantedFor = std::chrono::minutes(1);
 }  // namespace
 
 void NamespaceCalls::note_made(uint64_t file, std::weak_ptr<Peer> by) {
-  made_.emplace_back(file, Sought{env_.clock.now(), std::move(by)});
-  if (made_.size() > kMadeMax) made_.pop_front();
+  const Instant now = env_.clock.now();
+  made_.emplace_back(file, Sought{now, std::move(by)});
+  // Each keeps the memory of its connection.
+  while (made_.size() > kMadeMax || made_.front().second.at + kSoughtFor < now) made_.pop_front();
 }
 
 // Whether somebody else than `asker` is still connected, and has asked to write that file within that time.

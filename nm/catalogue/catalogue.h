@@ -502,6 +502,7 @@ class Catalogue {
 
  private:
   Task<Status> commit_between_checkpoints();
+  Task<void> cut_write_ahead();
   struct Change;
   // Where a path leads: the folder, the last name in it, and what is there.
   struct Place {

@@ -63,9 +63,21 @@ Task<void> Catalogue::keep_checkpointed() {
         co_await sleep_for(env_, kCheckpointTriedAgain);
         continue;
       }
+      if (room().waits_for_cut()) co_await cut_write_ahead();
     }
     if (commits_ == seen) co_await committed_.wait();
   }
+}
+
+// SQLite cuts it at the next commit only, and on a disk that it fills no command may come.
+Task<void> Catalogue::cut_write_ahead() {
+  {
+    co_await one_checkpoint_.acquire(1);
+    const SemaphoreTurn turn(&one_checkpoint_);
+    if (begin_if_needed()) (void)store_->db().execute("UPDATE cluster SET applied_index = applied_index");
+    (void)commit();
+  }
+  if (room().waits_for_cut()) co_await sleep_for(env_, kCheckpointTriedAgain);
 }
 
 // SQLite does not sync the file of a checkpoint during which a commit came.

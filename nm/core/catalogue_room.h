@@ -26,6 +26,8 @@ struct CatalogueRoom {
   bool wants_checkpoint() const {
     return growth_bytes > step_bytes() || (is_short() && write_ahead_bytes > step_bytes());
   }
+  // As when a reader has kept the log from starting over.
+  bool waits_for_cut() const { return is_short() && write_ahead_bytes > 2 * step_bytes(); }
   // Else the reserve would go for nothing.
   bool checkpoint_may_fit() const {
     return growth_bytes - std::min(growth_bytes, free_bytes) <= reserve_held_bytes / 4 * 3;

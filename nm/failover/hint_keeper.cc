@@ -81,8 +81,12 @@ Status HintKeeper::possible(const std::string& target) const {
     return fail(Code::kUnavailable, fmt::format("the hints take {} bytes, and may take {} (--hint-bytes)", bytes, settings_.hint_bytes_max));
   }
   if (store_->has_room(/*others_give_way=*/false)) return {};
+  return store_->has_room(all_may_give_way());
+}
+
+bool HintKeeper::all_may_give_way() const {
   const auto stays = [this](const auto& entry) { return has_async_hints(entry.first) && !may_give_way(entry.second); };
-  return store_->has_room(std::ranges::none_of(catalogue_->servers(), stays));
+  return std::ranges::none_of(catalogue_->servers(), stays);
 }
 
 bool HintKeeper::has_async_hints(ServerId target) const {
@@ -98,7 +102,7 @@ bool HintKeeper::may_give_way(const Server& target) const {
 
 uint64_t HintKeeper::room_bytes(const std::string& target) const {
   const uint64_t on_disk = std::min(settings_.hint_bytes_max, store_->room_bytes(/*sync=*/true));
-  return std::min(room_beside(staying_bytes(target)), on_disk + store_->trimmable_bytes(/*sync=*/false));
+  return std::min(room_beside(staying_bytes(target)), on_disk + (all_may_give_way() ? store_->trimmable_bytes(/*sync=*/false) : 0));
 }
 
 uint64_t HintKeeper::room_for_expiring() const {

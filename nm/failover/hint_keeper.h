@@ -80,6 +80,7 @@ class HintKeeper {
   Task<void> give_way(std::string target, std::string limit);
   bool has_async_hints(ServerId target) const;
   bool may_give_way(const Server& target) const;
+  bool all_may_give_way() const;
   Task<void> free_the_disk();
   Task<void> keep_trimming();
   Task<void> trim(bool sync);

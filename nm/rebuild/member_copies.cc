@@ -38,6 +38,14 @@ Task<Result<Reply>> fetch_piece(Env& env, MemberLinks* links, raft::MemberId fro
   }
 }
 
+// If nothing has to be left, the reserve counts too.
+bool copy_fits(Env& env, const std::string& folder, uint64_t size, uint64_t leaves_free_bytes) {
+  const auto space = env.disk.space(folder);
+  const DiskReserve* reserve = leaves_free_bytes == 0 ? env.disk.reserve() : nullptr;
+  return !space ||
+         space->free_bytes + (reserve == nullptr ? 0 : reserve->held_bytes()) >= size + leaves_free_bytes;
+}
+
 }  // namespace
 
 void remove_database(Env& env, const std::string& path) {
@@ -169,6 +177,12 @@ Task<Result<Reply>> MemberCopies::piece(raft::MemberId reader, wire::FetchCatalo
   co_return make_reply(reply, std::move(bytes));
 }
 
+Task<void> until_copy_fits(Env& env, std::string folder, uint64_t size) {
+  const Instant end = env.clock.now() + std::chrono::minutes(10);
+  while (env.clock.now() < end && !copy_fits(env, folder, size, 0))
+    co_await sleep_for(env, std::chrono::seconds(1));
+}
+
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,
                                              std::string path, FetchOptions options) {
   remove_database(env, path);
@@ -179,11 +193,9 @@ Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft:
     CO_ASSIGN_OR_RETURN(Reply piece,
                         co_await fetch_piece(env, links, from, request, options.outlasts_breaks));
     CO_ASSIGN_OR_RETURN(reply, parse_message<wire::FetchCatalogueReply>(piece.message));
-    if (request.copy() == 0 && options.leaves_free_bytes > 0) {
-      const auto space = env.disk.space(folder_of(path));
-      if (space && space->free_bytes < reply.size() + options.leaves_free_bytes)
-        co_return fail(Code::kNoSpace, kNoRoomForCopy);
-    }
+    if (options.size_outliving != nullptr) *options.size_outliving = reply.size();
+    if (request.copy() == 0 && !copy_fits(env, folder_of(path), reply.size(), options.leaves_free_bytes))
+      co_return fail(Code::kNoSpace, kNoRoomForCopy);
     const uint64_t size = piece.body.size();
     if (size == 0 || request.offset() + size > reply.size())
       co_return fail(Code::kUnavailable, "a copy of the catalogue was cut short");

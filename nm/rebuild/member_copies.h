@@ -66,9 +66,13 @@ class MemberCopies {
 inline constexpr char kNoRoomForCopy[] = "its disk has no room for a second catalogue";
 
 struct FetchOptions {
-  uint64_t leaves_free_bytes = 0;  // It does not begin what would leave less.
-  bool outlasts_breaks = false;    // It goes on if the connection is back within a minute.
+  uint64_t leaves_free_bytes = 0;      // It does not begin what would leave less.
+  bool outlasts_breaks = false;        // It goes on if the connection is back within a minute.
+  uint64_t* size_outliving = nullptr;  // Gets the size of the copy, also of one that does not fit.
 };
+
+// For ten minutes at most: the next one may be smaller.
+Task<void> until_copy_fits(Env& env, std::string folder, uint64_t size);
 
 // On the side that lacks it: into `path`, durably.
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,

@@ -61,8 +61,10 @@ void LastingTroubles::look_at_pair(const wire::PairStatus& pair, Duration limit,
     at_risk_since_.erase(name);
     if (!troubles_->is_at_risk(name)) return;
     const auto has_damage = [](const wire::MemberStatus& member) { return member.scrub().damaged() > 0; };
-    if (why.empty() && std::ranges::none_of(pair.members(), has_damage)) {
-      add_event(told, "on-both", name, "", "the files of pair " + name + " are on both machines again");
+    if (why.empty()) {
+      const char* but =
+          std::ranges::any_of(pair.members(), has_damage) ? ", but for what is damaged; see EVENTS" : "";
+      add_event(told, "on-both", name, "", "the files of pair " + name + " are on both machines again" + but);
     } else if (is_empty) {
       add_event(told, "on-both", name, "", "pair " + name + " has no files any more");
     }

@@ -27,7 +27,8 @@ class ToldTroubles {
     read();
     return at_risk_.contains(pair);
   }
-  // Of a storage server. One that does not come to a restore counts as failed without such an event.
+  // Whether a storage server has failed or left since the last restore. One that does not come to that counts
+  // as failed without an event.
   bool is_missed(const std::string& server) {
     read();
     return missed_.contains(server);
@@ -59,7 +60,7 @@ class ToldTroubles {
     if (event.kind() == "at-risk") at_risk_.insert(event.pair());
     if (event.kind() == "on-both" || event.kind() == "retired") at_risk_.erase(event.pair());
     if (event.kind() == "failed" || event.kind() == "left") missed_.insert(event.server());
-    if (event.kind() == "registered") missed_.erase(event.server());
+    if (event.kind() == "restored" || event.kind() == "rebuilt") missed_.clear();
     if (event.kind() == "left") stopped_[event.server()] = row.id;
     if (event.kind() == "registered" || event.kind() == "still-stopped") stopped_.erase(event.server());
   }
