@@ -14,6 +14,7 @@
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/access/authority.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/log_leap.h"
 #include "nm/failover/failover_driver.h"
