@@ -96,7 +96,12 @@ if plug_in xfs 400M; then
   cluster=$folder/beside-frozen
   plug_in xfs 400M
   check 'a cluster starts beside a disk for copies' understudy up
-  waits_for_disk() { grep -qs '^State:[[:space:]]*D' "/proc/$(pid_of nm1)"/task/*/status; }
+  # A sync of its own disk looks the same, but only for a moment.
+  waits_for_disk() {
+    local thread
+    thread=$(grep -ls '^State:[[:space:]]*D' "/proc/$(pid_of nm1)"/task/*/status | head -n 1)
+    [ -n "$thread" ] && cp "$thread" "$folder/thread" && sleep 0.3 && [ "$(grep ctxt "$thread")" = "$(grep ctxt "$folder/thread")" ] && grep -q '^State:[[:space:]]*D' "$thread"
+  }
   fsfreeze -f "$disk"
   understudy --timeout 60s BACKUP "$disk/copy" >/dev/null 2>&1 &
   check 'a BACKUP waits for that disk' until_true 20 waits_for_disk

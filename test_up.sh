@@ -39,12 +39,13 @@ check 'three vote' until_true 30 voting 3
 end_by KILL nm1
 check 'the same if the first one is started' says 'nm2, nm3 run already' understudy up --retain-deleted 3d
 
-at=$(cat "$cluster/nm1/address")
+listen=(--listen "$(cat "$cluster/nm1/address")") # Its own address is no new option.
 for broken in nm1 nm2; do
   understudy -q down
   mv "$cluster/$broken/authority.pem" "$folder/authority"
   echo junk >"$cluster/$broken/authority.pem"
-  check "$broken cannot start" fails_with "$broken ended at once*nm3, ss1, ss1_backup" understudy up --listen "$at"
+  check "$broken cannot start" fails_with "$broken ended at once*nm3, ss1, ss1_backup" understudy up "${listen[@]}"
+  listen=()
   check 'and the others serve' until_true 30 understudy --timeout 1s PUT README.md /file
   mv "$folder/authority" "$cluster/$broken/authority.pem"
 done
@@ -69,8 +70,8 @@ check 'a new one takes its place' eval 'understudy up && until_true 30 voting 3'
 check 'on the same disk' test -L "$cluster/nm1"
 check 'beside its copies and its audit trail' ls "$cluster"/nm1/backups/*/catalogue.db "$cluster/nm1/audit.1"
 
+check 'nm2 leads' until_true 30 understudy NAMENODES --lead nm2
 # No name server is asked for such a name.
-understudy -q NAMENODES --lead nm2
 "$bin/understudy-nm" --data "$folder/fourth" --listen 127.0.0.1:0 --join "no..host:1,$(cat "$cluster/nm2/address")" \
   --join-token "$cluster/nm2/name-node-token" >/dev/null 2>&1 &
 disown

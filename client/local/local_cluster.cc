@@ -174,7 +174,7 @@ Status clear_name_node(const fs::path& folder) {
   for (const auto& entry : fs::directory_iterator(folder, error)) {
     const std::string name = entry.path().filename().string();
     if (name == "removed" || outlasts_name_node(name)) continue;
-    if (!ends_with_name_node(name)) {
+    if (!goes_with_name_node(name)) {
       return fail(Code::kConflict, printable(entry.path().string()) + " is no name node's; move it away, so that a new one can begin in that folder");
     }
     going.push_back(entry.path());

@@ -12,8 +12,8 @@ inline bool outlasts_name_node(std::string_view name) {
   return unrotated == "audit" || unrotated == "log" || name == "backups" || name == "lost+found";
 }
 
-// It goes. All else is somebody else's.
-inline bool ends_with_name_node(std::string_view name) {
+// What is in neither list is a user's.
+inline bool goes_with_name_node(std::string_view name) {
   constexpr std::string_view kNames[] = {"address",
                                          "admin-credentials",
                                          "authority.pem",

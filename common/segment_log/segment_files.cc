@@ -87,8 +87,8 @@ Result<uint64_t> SegmentFiles::closed_bytes() {
   const bool has_only_grown = counted_.first == first() && counted_.packings == packings_ && segments_.contains(counted_.upto);
   if (!has_only_grown) counted_ = {.first = first(), .upto = first(), .packings = packings_};
   for (auto at = segments_.find(counted_.upto); at->first != last(); counted_.upto = (++at)->first) {
-    uint64_t bytes = at->second.packed_end ? at->second.bytes : number(std::next(at)->first) - number(at->first);
-    if (at->second.packed_end && bytes == 0) {
+    uint64_t bytes = number(std::next(at)->first) - number(at->first);
+    if (at->second.packed_end) {
       ASSIGN_OR_RETURN(bytes, packed_bytes(at->first));
     }
     counted_.bytes += bytes;

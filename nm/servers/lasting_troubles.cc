@@ -50,7 +50,7 @@ void LastingTroubles::look_at_pair(const wire::PairStatus& pair, Duration limit,
     if (is_given_up(*server)) {
       why = member.server() + " was given up, and no other has come";
     } else if (server->failed) {
-      has_own_event |= troubles_->is_missed(server->name);
+      has_own_event |= troubles_->has_failed_or_left(server->name);
       why = member.server() + " is away";
     } else if (!member.in_sync()) {
       why = member.server() + " is not in sync";

@@ -27,11 +27,11 @@ class ToldTroubles {
     read();
     return at_risk_.contains(pair);
   }
-  // Whether a storage server has failed or left since the last restore. One that does not come to that counts
-  // as failed without an event.
-  bool is_missed(const std::string& server) {
+  // Since the last restore. A storage server that does not come to a restore counts as failed without an
+  // event.
+  bool has_failed_or_left(const std::string& server) {
     read();
-    return missed_.contains(server);
+    return failed_or_left_.contains(server);
   }
   // Storage servers whose last word is `left`, with the id of that event.
   const std::map<std::string, uint64_t>& stopped() {
@@ -59,15 +59,15 @@ class ToldTroubles {
     if (event.kind() == "name-node-back") away_.erase(event.server());
     if (event.kind() == "at-risk") at_risk_.insert(event.pair());
     if (event.kind() == "on-both" || event.kind() == "retired") at_risk_.erase(event.pair());
-    if (event.kind() == "failed" || event.kind() == "left") missed_.insert(event.server());
-    if (event.kind() == "restored" || event.kind() == "rebuilt") missed_.clear();
+    if (event.kind() == "failed" || event.kind() == "left") failed_or_left_.insert(event.server());
+    if (event.kind() == "restored" || event.kind() == "rebuilt") failed_or_left_.clear();
     if (event.kind() == "left") stopped_[event.server()] = row.id;
     if (event.kind() == "registered" || event.kind() == "still-stopped") stopped_.erase(event.server());
   }
 
   Catalogue* catalogue_;
   uint64_t read_upto_ = 0;
-  std::set<std::string> full_, away_, at_risk_, missed_;
+  std::set<std::string> full_, away_, at_risk_, failed_or_left_;
   std::map<std::string, uint64_t> stopped_;
 };
 
