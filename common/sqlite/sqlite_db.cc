@@ -438,6 +438,18 @@ Task<Status> SqliteDb::checkpoint(Env& env) {
   co_return *result;
 }
 
+uint64_t SqliteDb::cached_bytes() const {
+  int now = 0, highest = 0;
+  sqlite3_db_status(handle_, SQLITE_DBSTATUS_CACHE_USED, &now, &highest, 0);
+  return static_cast<uint64_t>(now);
+}
+
+void SqliteDb::empty_cache(uint64_t bytes_max) {
+  const uint64_t kib = bytes_max == 0 ? options_.cache_kib_max : bytes_max >> 10;
+  static_cast<void>(execute(fmt::format("PRAGMA cache_size=-{}", kib).c_str()));
+  sqlite3_db_release_memory(handle_);
+}
+
 CacheCounts SqliteDb::cache_counts() const {
   auto count = [this](int what) {
     int now = 0, highest = 0;

@@ -153,6 +153,10 @@ class SqliteDb {
   bool is_without_locks() const { return without_locks_; }
   // Of its pages, since it was opened.
   CacheCounts cache_counts() const;
+  // Pages that a transaction has changed stay in memory beyond `cache_kib_max`.
+  uint64_t cached_bytes() const;
+  // Lets go of the pages that are not changed. From now on it keeps so many; 0: as it was opened.
+  void empty_cache(uint64_t bytes_max);
 
  private:
   friend class SqliteStatement;

@@ -10,6 +10,8 @@ namespace {
 constexpr uint64_t kWriteAheadLeast = 2 << 20, kWriteAheadMost = 6 << 20;
 constexpr uint64_t kWriteAheadShare = 8;       // Of the reserve.
 constexpr uint64_t kPagesOfRecord = 12 << 10;  // That one record changes in a large index, in bytes.
+constexpr uint64_t kReplayShare = 4;           // Of the free space.
+constexpr uint64_t kReplayStepMost = 96 << 20;
 constexpr uint64_t kKeptForAPurge = 1 << 10;
 constexpr uint64_t kWorthATombstone = 64 << 10;
 constexpr Duration kForEachPurge = std::chrono::milliseconds(2);
@@ -29,6 +31,10 @@ Scarcity scarcity_of(const DiskLeft& left) {
   if (room < left.reserve_wanted_bytes / 2 && left.unpurged_files * kKeptForAPurge + for_the_index > room)
     scarcity.deletable_bytes_min = kWorthATombstone;
   return scarcity;
+}
+
+uint64_t replay_step_bytes(uint64_t free_bytes) {
+  return std::clamp(free_bytes / kReplayShare, kWriteAheadLeast, kReplayStepMost);
 }
 
 }  // namespace understudy

@@ -35,4 +35,9 @@ struct Scarcity {
 
 Scarcity scarcity_of(const DiskLeft& left);
 
+// While an index is made from the log: so many bytes of its pages may change before they are committed and
+// checkpointed. They wait in memory, and then in the write-ahead log, which is to leave room for the index
+// itself.
+uint64_t replay_step_bytes(uint64_t free_bytes);
+
 }  // namespace understudy

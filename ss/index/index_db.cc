@@ -318,16 +318,17 @@ Status IndexDb::set_aside(ObjectRow& object, Version version, bool rescued) {
           .bind(rescued ? kAside | kRescued : kAside)
           .run());
   if (already) return {};
+  ASSIGN_OR_RETURN(auto row, this->version(object.id, version));
+  if (!row) return {};  // In a replay: this record stays in the log, and that of the version has gone.
   ++totals_.divergent;
   RETURN_IF_ERROR(put_aside(object.id, version));
-  ASSIGN_OR_RETURN(auto row, this->version(object.id, version));
-  if (row && row->checkpoint()) {
+  if (row->checkpoint()) {
     return statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
         .bind(number(object.id))
         .bind(number(row->lsn))
         .run();
   }
-  if (row && !row->trimmed) object.versions -= std::min<uint64_t>(object.versions, 1);
+  if (!row->trimmed) object.versions -= std::min<uint64_t>(object.versions, 1);
   return {};
 }
 

@@ -89,6 +89,8 @@ class IndexDb {
   Status commit();
   bool dirty() const { return covered_ != committed_covered_ || db_->in_transaction(); }
   CacheCounts cache_counts() const { return db_->cache_counts(); }
+  uint64_t cached_bytes() const { return db_->cached_bytes(); }
+  void empty_cache(uint64_t bytes_max) { db_->empty_cache(bytes_max); }
   // No power cut takes the index back behind here; kNoLsn until the first checkpoint.
   Lsn synced() const { return synced_; }
   size_t uncommitted() const { return uncommitted_.size(); }

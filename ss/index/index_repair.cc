@@ -90,18 +90,22 @@ Status IndexDb::compare(std::string path, const std::function<void(const std::st
   for (size_t at = 0; (at = path.find('\'', at)) != std::string::npos; at += 2) path.insert(at, 1, '\'');
   RETURN_IF_ERROR(db_->execute(("ATTACH DATABASE '" + path + "' AS other").c_str()));
   // Left out is what the log does not tell: hints, where it began, and what depends on when something was trimmed.
-  const std::pair<const char*, const char*> tables[] = {
+  struct Table {
+    const char *name, *columns, *key;
+  };
+  const Table tables[] = {
       {"changes", "lsn, CASE WHEN flags & 8 THEN 0 ELSE end_lsn END, file_id, epoch, counter, parent_epoch, parent_counter, "
-                  "client, sequence, kind, flags, size, new_bytes, user, time_us, mode, modified_us, meta_version"},
-      {"objects", "id, kind, meta_version, name_lsn, created_us, head_lsn"},
-      {"aside", "*"},
-      {"checkpoints", "*"},
-      {"chunks", "file_id, hash, lsn, size"},
-      {"meta WHERE key != 'state.log_begins'", "*"}};
-  for (auto [table, columns] : tables) {
+                  "client, sequence, kind, flags, size, new_bytes, user, time_us, mode, modified_us, meta_version", "1"},
+      {"objects", "id, kind, meta_version, name_lsn, created_us, head_lsn", "1"},
+      {"aside", "*", "1, 2, 3"},
+      {"checkpoints", "*", "1, 2"},
+      {"chunks", "file_id, hash, lsn, size", "1, 2"},
+      {"meta WHERE key != 'state.log_begins'", "*", "1"}};
+  for (auto [table, columns, key] : tables) {
     for (bool only_here : {true, false}) {
-      auto rows = statement(fmt::format("SELECT {0} FROM {1}.{3} EXCEPT SELECT {0} FROM {2}.{3}", columns,
-                                             only_here ? "main" : "other", only_here ? "other" : "main", table));
+      // In the order of the key SQLite merges the two. Else it would copy one into memory.
+      auto rows = statement(fmt::format("SELECT {0} FROM {1}.{3} EXCEPT SELECT {0} FROM {2}.{3} ORDER BY {4}", columns,
+                                             only_here ? "main" : "other", only_here ? "other" : "main", table, key));
       while (true) {
         ASSIGN_OR_RETURN(bool found, rows.step());
         if (!found) break;

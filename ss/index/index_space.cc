@@ -183,13 +183,13 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
   if (!row || row->lsn != trimmed.lsn) return {};  // It went before, and its record with it.
   const uint64_t size = number(row->end) - number(row->lsn), bare = std::min(size, kBareRecordBytes);
   if (!row->trimmed) {
-    if (!row->checkpoint()) {
-      RETURN_IF_ERROR(statement("UPDATE objects SET versions = max(versions - 1, 0) WHERE id = ?1").bind(number(file)).run());
-    } else {
+    if (row->checkpoint()) {
       RETURN_IF_ERROR(statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
                           .bind(number(file))
                           .bind(number(row->lsn))
                           .run());
+    } else if (!row->aside) {
+      RETURN_IF_ERROR(statement("UPDATE objects SET versions = max(versions - 1, 0) WHERE id = ?1").bind(number(file)).run());
     }
     // The content itself, or the list of its chunks.
     RETURN_IF_ERROR(add_dead(row->lsn, size > row->size_bytes ? row->size_bytes : size - bare));

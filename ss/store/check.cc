@@ -4,21 +4,22 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
+#include <optional>
+#include <utility>
 
-#include "common/base/chunk_list.h"
 #include "common/env/direct_read.h"
 #include "common/env/env_util.h"
 #include "common/segment_log/log_reader.h"
 #include "common/segment_log/packed_recovery.h"
+#include "ss/core/chunk_census.h"
 #include "ss/index/index_db.h"
 #include "ss/store/stored_version.h"
 #include "ss/store/folder.h"
+#include "ss/store/index_replay.h"
 
 namespace understudy {
 namespace {
 
-constexpr size_t kUncommittedMax = 2000;
 constexpr int kToldMax = 20;
 
 // One checking, from the folder's lock to the last word.
@@ -31,18 +32,8 @@ struct Checking {
   Lsn covered = kNoLsn;               // By the index that is there.
   std::unique_ptr<IndexDb> index;     // That one; null: there is none.
   std::unique_ptr<IndexDb> rebuilt;   // From the log, up to `covered`.
-  struct Named {
-    FileId file = kNoFile;
-    Version version;
-    ChunkHash hash;
-    uint32_t level = 0;  // Not 0: of a list chunk, one more than its own.
-    Lsn lsn{};           // Of the version.
-  };
-  using Key = std::pair<FileId, ChunkHash>;
-  std::set<Key> chunks;                           // Whole ones,
-  std::map<Key, std::vector<ChunkHash>> lists;    // and what those name that are lists.
-  std::vector<Named> named;                       // By versions.
-  std::map<std::pair<FileId, Version>, Lsn> trimmed;  // Their chunks may have gone, unless they came again behind that place.
+  std::optional<IndexReplay> feeding;  // Of `rebuilt`, while there is that.
+  ChunkCensus census;
   Lsn packed_at = kNoLsn;                             // The latest.
 
   void damaged(std::string what) {
@@ -56,7 +47,6 @@ struct Checking {
   Task<Status> check_segment(std::string path, Lsn base, bool last);
   Task<Status> check_packed(std::string path);
   Status check_record(const std::string& path, uint64_t offset, LogRecord record);
-  void note_list(Key key, BytesView bytes);
   void check_chunks();
   Status compare_index();
 };
@@ -75,6 +65,7 @@ Task<Status> Checking::identify() {
 Status Checking::without_index(Status status) {
   if (status || status.error().code != Code::kNoSpace) return status;
   say("the disk is full: the index is not compared with the log");
+  feeding.reset();
   rebuilt.reset();
   index.reset();
   result.index_checked = false;
@@ -104,6 +95,7 @@ Task<Status> Checking::check_index() {
   result.index_checked = true;
   CO_RETURN_IF_ERROR(IndexDb::remove(env, folder + "/check.db"));
   CO_ASSIGN_OR_RETURN(rebuilt, IndexDb::open(env, folder + "/check.db", store_id));
+  feeding.emplace(rebuilt.get(), &env.disk, folder);
   co_return Status{};
 }
 
@@ -122,8 +114,7 @@ Status Checking::check_record(const std::string& path, uint64_t offset, LogRecor
     if (!chunk.ParseFromString(record.head) || !parse_chunk_hash(chunk.hash(), hash) || chunk_hash(record.body) != hash) {
       damaged(fmt::format("{}: offset {}: a chunk of file {:016x} whose bytes have another hash", path, offset, chunk.file_id()));
     } else {
-      chunks.emplace(FileId{chunk.file_id()}, hash);
-      note_list({FileId{chunk.file_id()}, hash}, record.body);
+      census.add_chunk(FileId{chunk.file_id()}, hash, record.body);
     }
   } else if (type == RecordType::kVersion) {
     ++result.versions;
@@ -131,25 +122,19 @@ Status Checking::check_record(const std::string& path, uint64_t offset, LogRecor
     if (!version) {
       damaged(fmt::format("{}: offset {}: {}", path, offset, version.error().message));
     } else {
+      ChunkCensus::Naming naming{(*version)->file(), (*version)->version(), record.lsn, (*version)->list_level(), {}};
+      naming.chunks.reserve(static_cast<size_t>((*version)->record().chunks_size()));
       for (const auto& chunk : (*version)->record().chunks()) {
-        ChunkHash hash;
-        if (!parse_chunk_hash(chunk.hash(), hash)) continue;
-        named.push_back({(*version)->file(), (*version)->version(), hash, (*version)->list_level(), record.lsn});
+        if (ChunkHash hash; parse_chunk_hash(chunk.hash(), hash)) naming.chunks.push_back(ChunkCensus::shortened(hash));
       }
+      census.add_version(std::move(naming));
     }
   } else if (auto* trim = std::get_if<TrimRow>(&row->row)) {
-    for (const auto& version : trim->versions) {
-      Lsn& last = trimmed[{trim->file, version.version}];
-      last = std::max(last, version.lsn);
-    }
+    for (const auto& version : trim->versions) census.add_trimmed(trim->file, version.version, version.lsn);
   }
   if (!rebuilt || record.end() > covered) return {};
-  if (std::holds_alternative<std::monostate>(row->row)) {
-    rebuilt->cover(row->end);
-    return {};
-  }
-  Status fed = rebuilt->apply(*row);
-  if (fed && rebuilt->uncommitted() >= kUncommittedMax) fed = rebuilt->commit();
+  Status fed = feeding->feed(*row);
+  if (fed && feeding->is_step_due()) fed = feeding->step();
   return without_index(std::move(fed));
 }
 
@@ -236,39 +221,17 @@ Task<Status> Checking::check_packed(std::string path) {
   }
 }
 
-// A file's own bytes may look like one; what counts is who names them.
-void Checking::note_list(Key key, BytesView bytes) {
-  constexpr std::string_view kListMagic = "ULIST";
-  if (!bytes.starts_with(kListMagic) || bytes.size() <= kListMagic.size()) return;
-  auto entries = parse_list(bytes, static_cast<uint8_t>(bytes[kListMagic.size()]));
-  if (!entries) return;
-  auto& names = lists[key];
-  for (const auto& entry : *entries) names.push_back(entry.hash);
-}
-
-// In the end: a chunk that was damaged may stand once more behind the versions that name it.
-// Lists are followed to the file's own chunks, each once.
 void Checking::check_chunks() {
-  std::set<Key> followed;
-  std::vector<Named> open = std::move(named);
-  while (!open.empty()) {
-    const Named one = open.back();
-    open.pop_back();
-    if (const auto gone = trimmed.find({one.file, one.version}); gone != trimmed.end() && one.lsn <= gone->second) continue;
-    const Key key{one.file, one.hash};
-    auto list = one.level > 0 ? lists.find(key) : lists.end();
-    if (!chunks.contains(key) || (one.level > 0 && list == lists.end())) {
-      damaged(fmt::format("file {:016x}, version {}: its chunk {} is not in the log, or damaged", number(one.file),
-                          one.version.to_string(), one.hash.to_hex().substr(0, 16)));
-    }
-    if (list == lists.end() || !followed.insert(key).second) continue;
-    for (const ChunkHash& below : list->second) open.push_back({one.file, one.version, below, one.level - 1, one.lsn});
-  }
+  std::exchange(census, {}).tell_missing([this](const ChunkCensus::Naming& by, ChunkCensus::ShortHash chunk) {
+    damaged(fmt::format("file {:016x}, version {}: its chunk {:016x} is not in the log, or damaged", number(by.file),
+                        by.version.to_string(), chunk));
+  });
 }
 
 Status Checking::compare_index() {
   if (!index) return {};
   RETURN_IF_ERROR(rebuilt->commit());
+  feeding.reset();
   rebuilt.reset();
   // A crash has set it back to when records lived that are packed away by now.
   const bool is_behind = packed_at > covered;
@@ -300,7 +263,7 @@ Task<Result<StoreCheck>> check_store(Env& env, std::string folder, std::function
   CO_ASSIGN_OR_RETURN(FileInfo info, env.disk.info(folder));
   if (info.kind != FileInfo::Kind::kFolder && info.kind != FileInfo::Kind::kLink) co_return fail(Code::kNotFolder, folder + ": is no folder");
   Scratch scratch{env, folder + "/check.db"};
-  Checking checking{env, folder, std::move(say), {}, {}, kNoLsn, nullptr, nullptr, {}, {}, {}, {}};
+  Checking checking{env, folder, std::move(say), {}, {}, kNoLsn, nullptr, nullptr, {}, {}};
   CO_RETURN_IF_ERROR(co_await checking.identify());
   auto lock = env.disk.lock(folder + "/lock");
   if (!lock && lock.error().code == Code::kLocked) {

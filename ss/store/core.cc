@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <functional>
+
 #include "common/base/calm_write_ahead.h"
 #include "common/base/disk_marks.h"
 #include "common/base/log.h"
@@ -9,6 +11,7 @@
 #include "common/sqlite/settle_log.h"
 #include "ss/core/compaction.h"
 #include "ss/store/folder.h"
+#include "ss/store/index_replay.h"
 
 namespace understudy {
 namespace {
@@ -29,30 +32,17 @@ constexpr size_t kSpaceAskedEvery = 32;  // Records.
 // The state that says before which position a loss of the first segments was noted.
 constexpr std::string_view kLogBegins = "log_begins";
 
-// Feeds the index at a start. Both pointers outlive it.
-struct IndexReplay {
-  IndexDb* index;
-  Disk* disk;
-  size_t commit_at = kUncommittedMax;
-
-  Status operator()(const LogRecord& record) {
-    // The next start takes what the index covers for durable, and the log's end may be in the page cache
-    // only.
-    if (index->uncommitted() >= commit_at && index->covered() <= record.durable_lsn)
-      RETURN_IF_ERROR(commit());
-    ASSIGN_OR_RETURN(const IndexRecord decoded, decode_index_record(record));
-    if (!std::holds_alternative<std::monostate>(decoded.row)) return index->apply(decoded);
-    index->cover(decoded.end);
-    return {};
+// At a start. What a full disk refuses stays in memory, for reading it.
+Status replay(IndexReplay* index, Disk* disk, const LogRecord& record) {
+  // The next start takes what the index covers for durable, and the log's end may be in the page cache only.
+  if (index->is_step_due() && index->covered() <= record.durable_lsn) {
+    Status stepped = index->step();
+    while (draw_reserve_after(*disk, stepped)) stepped = index->step();
+    if (!stepped && stepped.error().code != Code::kNoSpace) return stepped;
   }
-  // What a full disk refuses stays in memory, for reading it.
-  Status commit() {
-    Status committed = index->commit();
-    while (draw_reserve_after(*disk, committed)) committed = index->commit();
-    commit_at = index->uncommitted() + kUncommittedMax;
-    return committed || committed.error().code == Code::kNoSpace ? Status() : committed;
-  }
-};
+  ASSIGN_OR_RETURN(const IndexRecord decoded, decode_index_record(record));
+  return index->feed(decoded);
+}
 
 }  // namespace
 
@@ -142,7 +132,9 @@ Task<Status> StoreCore::open_log() {
   options.patience = kWaitForDisk;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).
   options.damaged = [this](Lsn from, Lsn to) { note_damage(from, to); };
-  auto opening = SegmentLog::open(env_, options, index_->covered(), IndexReplay{index_.get(), &env_.disk});
+  IndexReplay feeding(index_.get(), &env_.disk, options_.folder);
+  auto opening =
+      SegmentLog::open(env_, options, index_->covered(), std::bind_front(replay, &feeding, &env_.disk));
   CO_ASSIGN_OR_RETURN(log_, co_await opening);
   // Behind the damage the log may say that an earlier loss was made good.
   if (!damage_at_start_.unknown.empty())

@@ -189,14 +189,14 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     core_.append_version(stored);
     if (before != nullptr) *before = stored;
   }
-  if (fills) {
-    // Else an index that is made anew would find the empty one, once this one has gone.
+  if (known) {
+    // Else an index that is made anew would find the empty one, or the one set aside, once this one has gone.
     wire::TrimRecord trim;
     trim.set_file_id(number(file));
-    auto* empty = trim.add_versions();
-    *empty->mutable_version() = to_wire(wanted);
-    empty->set_lsn(number(known->lsn));
-    empty->set_gone(true);
+    auto* replaced = trim.add_versions();
+    *replaced->mutable_version() = to_wire(wanted);
+    replaced->set_lsn(number(known->lsn));
+    replaced->set_gone(true);
     (void)core_.append_trim(std::move(trim));
   }
   unfit_.forget(file);
