@@ -357,6 +357,10 @@ Status NameNode::claim_folder() {
   }
   if (!lock) return std::unexpected(lock.error());
   lock_ = *std::move(lock);
+  // The scratch of a merge that ended between its commit and its tidying up may be as large as the catalogue.
+  for (const auto& name : names) {
+    if (ours && name.starts_with("rebuild.db") && rebuilding(name)) (void)env_.disk.remove(options_.folder + "/" + name);
+  }
   return {};
 }
 

@@ -296,6 +296,7 @@ class NameNode : public Proposer {
   Task<Status> follow_authority();
   Task<void> keep_authority();
   Task<void> see_whether_lost(raft::MemberId member);
+  uint32_t level_of(raft::MemberId member) const;
   Task<void> keep_levels();
   Task<void> let_go_of_hints();
   Task<void> let_go_of_hints_as_told();

@@ -107,7 +107,7 @@ Task<Status> NameNode::check_not_founded() {
 // Without that file it would pass for the first name node.
 Status NameNode::check_member_file() const {
   const std::string path = options_.folder + "/" + kMemberFile;
-  const bool has_met_the_first = levels_.knows(MemberIdentity().id, 0);
+  const bool has_met_the_first = levels_.of(MemberIdentity().id).has_value();
   if (options_.alone || !has_met_the_first || env_.disk.info(path)) return {};
   return fail(Code::kCorrupt, path + ": is missing" + kJoinAnew);
 }
@@ -350,9 +350,14 @@ wire::HelloRequest NameNode::member_hello() const {
   return hello;
 }
 
+// It could not follow the log with less.
+uint32_t NameNode::level_of(raft::MemberId member) const {
+  return std::max(levels_.of(member).value_or(0), catalogue_ ? catalogue_->applied_level() : 0);
+}
+
 bool NameNode::all_know(uint32_t commands) const {
   return std::ranges::all_of(raft_->raft().membership(), [&](const raft::Member& member) {
-    return member.id == me_.id || levels_.knows(member.id, commands);
+    return member.id == me_.id || level_of(member.id) >= commands;
   });
 }
 
@@ -361,6 +366,10 @@ Task<void> NameNode::keep_levels() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtLevelsEvery);
     co_await pause;
+    // After a start the catalogue may have nothing to apply.
+    for (const raft::Member& member : raft_->raft().membership()) {
+      if (member.id != me_.id && level_of(member.id) > 0) levels_.heard(member.id, level_of(member.id));
+    }
     auto keep = levels_.keep(raft_->raft().membership());
     keeping.heard(co_await keep);
   }

@@ -135,6 +135,26 @@ TEST_F(CatalogueCost, WhatOthersHaveDeletedCostsAUserNothing) {
   EXPECT_EQ(catalogue_->deleted(0, kNoFile, "", 3 * kMany).size(), 2 * kMany + 2);
 }
 
+TEST_F(CatalogueCost, ThePagesOfWhatWasDeletedAtOneTimeCostTheSame) {
+  const uint64_t e = make_pair();
+  for (uint64_t n = 0; n < kMany; ++n) {
+    Command made = file(fmt::format("/{}", n));
+    made.mutable_create_file()->set_owner("ann");
+    done(removed(done(made).object_id(), e, 2));
+  }
+  const auto all = catalogue_->deleted(0, kNoFile, "", kMany);
+  ASSERT_EQ(all.size(), kMany);
+  for (const char* owner : {"", "ann"}) {
+    const auto page_behind = [&](size_t n) {
+      return cost([&] {
+        EXPECT_EQ(catalogue_->deleted(all[n].deleted_us, all[n].id, owner, 10).at(9).id, all[n + 10].id);
+      });
+    };
+    EXPECT_LT(page_behind(kMany - 20), 2 * page_behind(0)) << owner;
+    EXPECT_LT(page_behind(0), 2 * page_behind(kMany - 20)) << owner;
+  }
+}
+
 TEST_F(CatalogueCost, WhatIsGoingIsKnownByOwnerAfterAStartToo) {
   const uint64_t e = make_pair();
   for (uint64_t n = 0; n < 3; ++n) delete_two(e, n == 0 ? "bob" : "ann", n);

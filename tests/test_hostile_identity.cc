@@ -556,7 +556,6 @@ TEST_F(HostileIdentity, NestingAtAStorageServer) {
   EXPECT_TRUE(run("ann", "READ /a.txt"));
 }
 
-// Ten thousand who say hello and nothing more, at the name node and at a storage server: whoever works goes on.
 TEST_F(HostileIdentity, ANameNodeWithAnOlderProgramDoesNotJoin) {
   start();
   wire::JoinNameNodesRequest request;
@@ -572,8 +571,13 @@ TEST_F(HostileIdentity, ANameNodeWithAnOlderProgramDoesNotJoin) {
   EXPECT_EQ(applied(), before);
   request.set_commands(kCommandLevel + 1);
   EXPECT_EQ(word(ask(talk, wire::JOIN_NAME_NODES, request)), "done");
+  // That one never says hello.
+  request.set_address("mallory:7401");
+  request.set_commands(kCommandLevel - 1);
+  EXPECT_EQ(word(ask(talk, wire::JOIN_NAME_NODES, request)), "INVALID");
 }
 
+// Ten thousand who say hello and nothing more, at the name node and at a storage server: whoever works goes on.
 TEST_F(HostileIdentity, TenThousandIdleConnections) {
   start();
   struct Crowd {

@@ -3,6 +3,7 @@
 
 #include "common/base/metrics.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/name_node.h"
 #include "tests/sim/cluster.h"
 
@@ -266,6 +267,25 @@ TEST(Mending, OneWhoseLogHasLostTheJoinsOfTheOthersDoesNotGoOnAlone) {
   const auto ended = group.cluster.result("nm");
   EXPECT_THAT(ended->error().message, HasSubstr("where it named the other name nodes"));
   EXPECT_THAT(ended->error().message, HasSubstr("--join"));
+}
+
+TEST(Mending, TheScratchOfAMergeThatWasCutShortGoesAtTheNextStart) {
+  Group group;
+  group.stop("nm");
+  group.disk("nm").put("/data/rebuild.db-wal", "rows");
+  group.start("nm");
+  EXPECT_TRUE(group.world.run_until([&] { return !group.disk("nm").peek("/data/rebuild.db-wal"); }, 10s));
+}
+
+TEST(Mending, OneThatHasNeverMetAnotherTakesItsLevelFromTheLog) {
+  Group group;
+  group.stop("nm3");
+  group.start("nm4");
+  group.world.run_for(5s);
+  group.perform("CREATEFOLDER /late");
+  group.world.run_for(2s);
+  group.restart("nm4");
+  EXPECT_TRUE(static_cast<Proposer*>(group.cluster.name_nodes().at("nm4"))->all_know(kCommandLevel));
 }
 
 TEST(Mending, OneThatWasTakenOutMeanwhileIsToldToJoinAnew) {

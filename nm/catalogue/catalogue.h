@@ -133,6 +133,8 @@ class Catalogue {
   // program does not know (and fatal). An empty one only passes its index.
   Bytes apply(uint64_t index, BytesView command);
   uint64_t applied_index() const { return store_->cluster.applied_index; }
+  // The highest command level among those applied since this start.
+  uint32_t applied_level() const { return applied_level_; }
   // Speaks after every command that was applied: whoever waits for something that stands here looks again.
   Notifier& applied() { return applied_; }
   const std::string& database_id() const { return store_->database_id(); }
@@ -691,6 +693,7 @@ class Catalogue {
   // Applied, not committed yet: index and command.
   std::deque<std::pair<uint64_t, Bytes>> uncommitted_;
   Instant uncommitted_since_{};
+  uint32_t applied_level_ = 0;
   uint64_t applied_bytes_ = 0;  // Of commands: one may stand for hundreds of files.
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;

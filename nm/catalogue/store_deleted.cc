@@ -148,9 +148,12 @@ std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path, std
 
 std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_id, std::string_view owner,
                                                  uint32_t limit) {
+  // A restore gives many files one time, and by (deleted_us, id) < (?1, ?2) SQLite seeks the time only.
   auto find = settled(
       fmt::format("SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path <> '' "
-                  "AND " BURIED "AND (deleted_us, id) < (?1, ?2) {0} "
+                  "AND " BURIED "AND deleted_us = ?1 AND id < ?2 {0} "
+                  "UNION ALL SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path <> '' "
+                  "AND " BURIED "AND deleted_us < ?1 {0} "
                   "UNION ALL SELECT " REMOVED_COLUMNS " FROM trashed "
                   "WHERE fate = 1 AND (removed_us, folder) < (?1, ?2) {0} ORDER BY 3 DESC, 1 DESC LIMIT ?4",
                   owner.empty() ? "" : "AND owner = ?3"));

@@ -204,7 +204,8 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_to_lsn(request.to_lsn());
   // A half that is being filled may have another log by now.
   const Server* partner = catalogue_->half(request.server()).partner;
-  const uint64_t held_upto = partner != nullptr && partner->in_sync ? request.other_lsn() : 0;
+  const bool is_noted = partner != nullptr && partner->in_sync && proposer_->all_know(kLevelOfMoves);
+  const uint64_t held_upto = is_noted ? request.other_lsn() : 0;
   announced->set_other_lsn(std::max(brought.log_end, held_upto));
   announced->mutable_items()->Swap(request.mutable_items());
   announced->set_spares_returns(!deleted.empty() && proposer_->all_know(kLevelOfSparedReturns));

@@ -26,9 +26,9 @@ bool KnownLevels::knows_others(Env& env, const std::string& folder) {
   return file && file->size_bytes > 0;
 }
 
-bool KnownLevels::knows(raft::MemberId member, uint32_t level) const {
+std::optional<uint32_t> KnownLevels::of(raft::MemberId member) const {
   const auto known = levels_.find(member);
-  return known != levels_.end() && known->second >= level;
+  return known == levels_.end() ? std::nullopt : std::optional(known->second);
 }
 
 Task<Status> KnownLevels::keep(raft::Membership members) {

@@ -1,11 +1,12 @@
 // Which commands of the log the other name nodes know (nm/core/command_level.h), as each said when it last
-// came.
+// came, or as the log has shown since.
 //
 // It is kept in a file, because one of them may be away for weeks. Without the file, or with a damaged one,
-// the leader only keeps to old commands until all have come again.
+// a leader that has applied nothing since its start keeps to old commands until all have come again.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include "common/env/env.h"
@@ -24,7 +25,7 @@ class KnownLevels {
   void heard(raft::MemberId member, uint32_t level) { levels_[member] = level; }
   // Without reading it.
   static bool knows_others(Env& env, const std::string& folder);
-  bool knows(raft::MemberId member, uint32_t level) const;
+  std::optional<uint32_t> of(raft::MemberId member) const;
   // Writes the file anew if it says something else of these.
   Task<Status> keep(raft::Membership members);
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/base/path.h"
+#include "common/env/env_util.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/recovered_name.h"
 #include "nm/catalogue/tree_lists.h"
@@ -20,6 +21,9 @@ namespace {
 
 constexpr std::string_view kBackupEnding = "_backup";
 constexpr int kInTransaction = 10'000;
+constexpr uint32_t kScratchCacheKib = 64 << 10;  // Some 200,000 files; more go to the disk,
+constexpr uint64_t kRoomToSpill = 1 << 30;       // if so much is free there,
+constexpr uint64_t kCataloguesToSpill = 4;       // and so many times the catalogue.
 
 constexpr const char* kScratchSchema = R"sql(
 CREATE TABLE seen(id INTEGER, server TEXT, content BLOB, PRIMARY KEY(id, server)) WITHOUT ROWID;
@@ -73,14 +77,21 @@ Result<std::unique_ptr<CatalogueRebuild>> CatalogueRebuild::begin(Env& env, std:
   std::unique_ptr<CatalogueRebuild> rebuild(new CatalogueRebuild());
   auto id = fmt::format("{:016x}{:016x}", env.random.next(), env.random.next());
   ASSIGN_OR_RETURN(rebuild->store_, CatalogueStore::open(std::move(path), env.disk.sqlite_vfs(), id));
+  // The last transaction has a job for each folder and server.
+  RETURN_IF_ERROR(rebuild->store_->db().execute("PRAGMA cache_spill=ON"));
   rebuild->summary_.database_id = rebuild->store_->database_id();
   RETURN_IF_ERROR(rebuild->open_scratch(env, std::move(scratch)));
   return rebuild;
 }
 
 Status CatalogueRebuild::open_scratch(Env& env, std::string path) {
-  ASSIGN_OR_RETURN(scratch_, SqliteDb::open(std::move(path), {.vfs = env.disk.sqlite_vfs()}));
+  ASSIGN_OR_RETURN(scratch_, SqliteDb::open(std::move(path), {.vfs = env.disk.sqlite_vfs(), .cache_kib_max = kScratchCacheKib}));
   RETURN_IF_ERROR(scratch_->execute(kScratchSchema));
+  // On a disk that is short it all stays in memory: a server that comes late must not end a name node that runs.
+  const auto space = env.disk.space(folder_of(store_->db().path()));
+  const auto catalogue = env.disk.info(store_->db().path());
+  if (space && catalogue && space->free_bytes >= std::max(kRoomToSpill, kCataloguesToSpill * catalogue->size_bytes))
+    RETURN_IF_ERROR(scratch_->execute("PRAGMA cache_spill=ON"));
   return scratch_->begin();
 }
 
@@ -182,6 +193,8 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   if (summary_.onto) tell_event("restored", summary_.to_string());
   store_->write_back();
   if (store_->error()) co_return std::unexpected(*store_->error());
+  // A disk that was full or failed has taken the scratch's transaction along, and every statement since says so.
+  CO_RETURN_IF_ERROR(scratch_->execute("SELECT 1"));
   CO_RETURN_IF_ERROR(store_->commit());
   CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
   co_return summary_;
@@ -307,6 +320,8 @@ Status CatalogueRebuild::for_each_object(bool in_steps, const EachObject& each) 
       all.clear();
       if (in_steps && ++done % kInTransaction == 0) {
         RETURN_IF_ERROR(store_->commit());
+        // Else the write-ahead log would grow to many times the catalogue.
+        RETURN_IF_ERROR(store_->db().checkpoint_here());
         RETURN_IF_ERROR(store_->db().begin());
       }
     }
