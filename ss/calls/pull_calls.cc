@@ -132,8 +132,15 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     move_enclosed(&file, &apply);
     for (auto& version : *file.mutable_versions()) {
       if (const auto at = failed.find(&version); at != failed.end()) {
-        if (at->second.code != Code::kUnavailable || state_->env.clock.now() < chunks_until) co_return std::unexpected(at->second);
-        pulled->set_fetched(wire::FetchedFile::NOT_YET);
+        if (at->second.code == Code::kNoSpace && named == nullptr) {
+          // The others may fit. A partition moves whole or not at all.
+          pulled->mutable_applied()->set_outcome(wire::ApplyOutcome::REFUSED);
+          pulled->mutable_applied()->set_text(at->second.message);
+        } else if (at->second.code == Code::kUnavailable && state_->env.clock.now() >= chunks_until) {
+          pulled->set_fetched(wire::FetchedFile::NOT_YET);
+        } else {
+          co_return std::unexpected(at->second);
+        }
         pulled->clear_part();
         break;
       }
@@ -160,7 +167,8 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     }
   }
   reply.set_lsn(applied.lsn());
-  if (!rest || !std::ranges::all_of(applied.outcomes(), is_taken) || state_->env.clock.now() >= until) co_return reply;
+  const bool all_taken = failed.empty() && std::ranges::all_of(applied.outcomes(), is_taken);
+  if (!rest || !all_taken || state_->env.clock.now() >= until) co_return reply;
   const CarriedParts more = co_await carry_parts(state_->env, &ends, link->chunks(), *rest);
   if (!more.upto) co_return reply;
   *reply.mutable_files(0)->mutable_upto() = to_wire(more.upto);

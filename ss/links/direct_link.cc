@@ -14,6 +14,7 @@ constexpr Duration kPartnerAgainAfter = 1s;
 // Something is asked, and for so long nothing at all comes: it hangs, or nothing passes any more.
 constexpr Duration kSilence = 3s;
 constexpr Duration kAgainAfterSilence = 5s;
+constexpr Duration kDialPauseMax = 16s;
 constexpr Duration kLookEvery = 500ms;
 
 }  // namespace
@@ -82,6 +83,18 @@ Task<void> DirectLink::connect_side(wire::Endpoint other) {
   if (side) peer_->set_side(*side);
 }
 
+void DirectLink::dial_while_silent(const wire::Endpoint& other) {
+  if (is_silent(other) && !std::exchange(dials_again_, true)) tasks_.spawn(dial_again(other));
+}
+
+Task<void> DirectLink::dial_again(wire::Endpoint other) {
+  for (Duration pause = kPartnerAgainAfter; is_silent(other); pause = std::min(2 * pause, kDialPauseMax)) {
+    co_await sleep_for(state_->env, pause);
+    if (is_silent(other)) static_cast<void>(co_await connected(other));
+  }
+  dials_again_ = false;
+}
+
 void DirectLink::hang_up() {
   ++hang_ups_;
   if (peer_) peer_->close();
@@ -91,6 +104,7 @@ void DirectLink::give_up(const Peer* peer) {
   if (peer != peer_.get() || peer_->closed()) return;
   why_ = "nothing is heard from the server at " + address_;
   log_warning(why_);
+  silent_ = true;
   not_before_ = state_->env.clock.now() + kAgainAfterSilence;
   hang_up();
 }
@@ -124,11 +138,14 @@ Task<Result<std::shared_ptr<Peer>>> DirectLink::connected(wire::Endpoint other) 
   if (address_ == other.address() && state_->env.clock.now() < not_before_) co_return fail(Code::kUnavailable, why_);
   const Address address = other.address();
   const std::string name = other.server();
+  const Instant began = state_->env.clock.now();
   auto connected = co_await connect(std::move(other));
+  const bool was_silent = silent_ && address_ == address;
   address_ = address;
+  silent_ = !connected && state_->env.clock.now() - began >= kPartnerTimeout / 2;
   if (!connected) {
     why_ = state_->options.name + " cannot reach " + name + " at " + address + ": " + connected.error().message;
-    log_warning(why_);
+    if (!was_silent || !silent_) log_warning(why_);
     not_before_ = state_->env.clock.now() + kPartnerAgainAfter;
     co_return fail(Code::kUnavailable, why_);
   }

@@ -51,6 +51,11 @@ class DirectLink {
   uint64_t fetch_bytes() const { return fetch_.bytes; }  // How much that is now.
   LineWindow* chunks() { return &chunks_; }
 
+  // Whether the last dial or call got no answer at all, so that the next would wait too.
+  bool is_silent(const wire::Endpoint& other) const { return silent_ && address_ == other.address(); }
+  // In the background, for one who does not ask meanwhile.
+  void dial_while_silent(const wire::Endpoint& other);
+
   // Dials once more, for side calls, if contents keep this link busy.
   void open_side(const wire::Endpoint& other);
   // That link, if a call of so many bytes is likely to be answered sooner there; else nullptr.
@@ -69,6 +74,7 @@ class DirectLink {
   Task<Result<std::shared_ptr<Peer>>> connected(wire::Endpoint other);
   Task<Status> connect(wire::Endpoint other);
   Task<void> connect_side(wire::Endpoint other);
+  Task<void> dial_again(wire::Endpoint other);
   Task<void> run(std::shared_ptr<Peer> peer);
   Task<void> watch(std::shared_ptr<Peer> peer);
   void give_up(const Peer* peer);
@@ -78,6 +84,8 @@ class DirectLink {
   std::shared_ptr<Peer> peer_;
   Address address_;       // Of peer_.
   Instant not_before_{};
+  bool silent_ = false;
+  bool dials_again_ = false;
   size_t asked_ = 0;      // Calls that wait for their answers,
   Instant heard_{};       // and when the last one came, or the first was made.
   std::string why_;       // The last attempt that failed.

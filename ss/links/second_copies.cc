@@ -73,11 +73,12 @@ Status SecondCopies::possible() const {
 }
 
 Task<Result<SecondHolders::Answer>> SecondCopies::hold(Epoch epoch, Load load) {
-  if (may_go_directly()) {
+  if (may_go_directly() && (name_node_ == nullptr || !direct_->is_silent(route_.other()))) {
     auto answer = co_await directly(epoch, load);
     // Out of reach from here, the name node may reach it or know that it failed. What it refuses, that one settles.
     if (answer || answer.error().code == Code::kStaleEpoch || name_node_ == nullptr) co_return answer;
   }
+  if (may_go_directly()) direct_->dial_while_silent(route_.other());
   co_return co_await by_name_node(epoch, std::move(load));
 }
 
