@@ -11,6 +11,7 @@ namespace understudy::client {
 namespace {
 
 constexpr Duration kQuickly = std::chrono::seconds(2);
+constexpr Duration kAskAgainAfter = 10 * kQuickly;
 
 // Where the file went on, if it did not from `missed`.
 std::string what_now(const Seen::Answer& answer, Version missed) {
@@ -102,7 +103,9 @@ Task<void> Seen::answered(Answer answer) {
     note_(fmt::format("note: version {} of {} is missing on the acting primary; {}",
                       answer.missing.to_string(), printable(answer.path), what_now(answer, answer.missing)));
   }
-  if (!file.unsure || !answer.certain) co_return;
+  if (!file.unsure) co_return;
+  const bool has_gone_on = answer.backup_preferred && answer.version.epoch > file.unsure.epoch;
+  if (!answer.certain && (!has_gone_on || env_.clock.now() < ask_for_backup_at_)) co_return;
   const Version missed = std::exchange(file.unsure, {});
   std::optional<bool> lacks = true;
   const bool went_past = answer.parent && answer.parent < missed && missed < answer.version;
@@ -111,6 +114,7 @@ Task<void> Seen::answered(Answer answer) {
   File& now = files_[answer.file_id];
   if (!lacks) {
     now.unsure = std::max(now.unsure, missed);
+    ask_for_backup_at_ = env_.clock.now() + kAskAgainAfter;
   } else if (now.newest == missed) {
     now.in_line_under = answer.epoch;
   }

@@ -25,8 +25,8 @@ inline std::string lost_words(Version saw) {
 class Seen {
  public:
   // All outlive it. `note` hears what the user is to be told.
-  Seen(Locations* locations, Links* links, std::function<void(std::string)> note)
-      : locations_(locations), links_(links), note_(std::move(note)) {}
+  Seen(Env& env, Locations* locations, Links* links, std::function<void(std::string)> note)
+      : env_(env), locations_(locations), links_(links), note_(std::move(note)) {}
 
   // The newest of a file; none: it saw none.
   Version newest(uint64_t file_id) const;
@@ -40,7 +40,8 @@ class Seen {
     Version parent;      // Of a change; none: it does not say.
     std::string
         now;  // What the user is given, in words: "this is version 9.1"; empty: by version and parent.
-    bool certain = true;  // By the acting primary.
+    bool certain = true;            // By the acting primary.
+    bool backup_preferred = false;  // So the session may never get an answer that is certain.
     Version
         missing{};  // Newer than what it shows or builds on. The user is told, also without having seen it.
   };
@@ -60,10 +61,12 @@ class Seen {
   Task<std::optional<bool>> lacks(std::string path, uint64_t file_id, Version version);
   Task<void> tell(Answer answer, Version missed);
 
+  Env& env_;
   Locations* locations_;
   Links* links_;
   std::function<void(std::string)> note_;
   std::unordered_map<uint64_t, File> files_;
+  Instant ask_for_backup_at_{};  // Who reads from the backup is not to wait for a silent primary each time.
 };
 
 }  // namespace understudy::client

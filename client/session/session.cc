@@ -65,7 +65,7 @@ Session::Session(Env& env, SessionOptions options)
       account_(env, &options_, &links_, &name_nodes_, &numbers_, [this] { locations_.forget_all(); },
                [this](std::string text) { note(std::move(text)); }),
       locations_(env, &account_, &name_nodes_, [this](std::string text) { note(std::move(text)); }),
-      seen_(&locations_, &links_, [this](std::string text) { note(std::move(text)); }),
+      seen_(env, &locations_, &links_, [this](std::string text) { note(std::move(text)); }),
       primary_(&awake_, &options_, &links_, &name_nodes_, &locations_, &numbers_),
       halves_(&awake_, &options_, &links_, &locations_, &seen_),
       dropping_(env.executor) {
@@ -190,11 +190,14 @@ Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType 
       co_return std::move(found->message);
     }
   }
-  question.message = [request, this](const wire::Location& location, uint64_t epoch) {
+  bool of_newest = true;  // Not an older page, nor what a tag names.
+  if constexpr (requires { request.before(); }) of_newest = !from_wire(request.before());
+  if constexpr (requires { request.tag(); }) of_newest = request.tag().empty();
+  question.message = [request, of_newest, this](const wire::Location& location, uint64_t epoch) {
     Request filled = request;
     filled.set_epoch(epoch);
     describe(location, &filled);
-    const wire::VersionNumber at_least = to_wire(seen_.newest(location.file_id()));
+    const wire::VersionNumber at_least = to_wire(of_newest ? seen_.newest(location.file_id()) : Version{});
     if constexpr (requires { filled.mutable_at_least(); }) *filled.mutable_at_least() = at_least;
     return filled.SerializeAsString();
   };
@@ -208,18 +211,16 @@ Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType 
   Seen::Answer answer{.path = path,
                       .file_id = location.file_id(),
                       .epoch = location.epoch(),
-                      .certain = message.linearizable()};
-  bool of_newest = true;  // Not an older page, nor what a tag names.
+                      .certain = message.linearizable(),
+                      .backup_preferred = options_.read_from != ReadFrom::kPrimary};
   if constexpr (requires { message.version(); }) {
     answer.version = from_wire(message.version());
   } else {
     answer.now = "this is the past without it";
     if constexpr (requires { message.entries(); }) {
-      of_newest = !from_wire(request.before());
       if (message.entries_size() > 0) answer.version = from_wire(message.entries(0).version());
       answer.missing = missing_at_primary(location, answer.version);
     }
-    if constexpr (requires { request.tag(); }) of_newest = request.tag().empty();
   }
   if (looked->lost && of_newest) {
     note("note: version " + looked->lost.to_string() + " of " + printable(path) +
@@ -517,7 +518,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
                                      .file_id = looked->location.file_id(),
                                      .epoch = std::max(looked->location.epoch(), reply.version().epoch()),
                                      .version = from_wire(reply.version()),
-                                     .certain = reply.linearizable()});
+                                     .certain = reply.linearizable(),
+                                     .backup_preferred = options_.read_from != ReadFrom::kPrimary});
     co_await comparing;
   }
   ReadAnswer answer = read_answer(reply);

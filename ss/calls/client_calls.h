@@ -154,6 +154,7 @@ class ClientCalls : public PeerHandler {
   Task<Result<Bytes>> chunk_bytes(FileId file, ChunkRefInfo chunk);
 
   Result<VersionInfo> newest(FileId file, Version at_least) const;
+  Task<Status> may_tell_past(FileId file, Epoch epoch, Version at_least);
 
   using Writers = ChangeGuard::Writers;
   ServerState* state_;

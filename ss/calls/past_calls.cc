@@ -61,11 +61,18 @@ Task<Result<Reply>> ClientCalls::checkpoint(wire::CheckpointRequest request, Ask
   co_return version_reply(*state_, done);
 }
 
+// The acting primary tells the past also without a version that the session saw; the session then says what is missing.
+Task<Status> ClientCalls::may_tell_past(FileId file, Epoch epoch, Version at_least) {
+  CO_ASSIGN_OR_RETURN(const bool linearizable, state_->fence.check_read(epoch, state_->env.clock.now()));
+  CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled(file));
+  if (!linearizable && at_least) CO_RETURN_IF_ERROR(newest(file, at_least));
+  co_return Status{};
+}
+
 Task<Result<Reply>> ClientCalls::list_checkpoints(wire::ListCheckpointsRequest request, Asker asker) {
   const Epoch epoch{request.epoch()};
-  CO_RETURN_IF_ERROR(state_->fence.check_read(epoch, state_->env.clock.now()));
   const FileId file{request.file_id()};
-  CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled(file));
+  CO_RETURN_IF_ERROR(co_await may_tell_past(file, epoch, from_wire(request.at_least())));
   CO_RETURN_IF_ERROR(state_->store->info(file, {}));
   CO_ASSIGN_OR_RETURN(auto checkpoints, co_await state_->store->checkpoints(file, request.tag()));
   wire::ListCheckpointsReply reply;
@@ -90,9 +97,8 @@ Task<Result<Reply>> ClientCalls::list_checkpoints(wire::ListCheckpointsRequest r
 
 Task<Result<Reply>> ClientCalls::history(wire::HistoryRequest request, Asker asker) {
   Epoch epoch{request.epoch()};
-  CO_RETURN_IF_ERROR(state_->fence.check_read(epoch, state_->env.clock.now()));
-  CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled(FileId{request.file_id()}));
   const FileId file{request.file_id()};
+  CO_RETURN_IF_ERROR(co_await may_tell_past(file, epoch, from_wire(request.at_least())));
   CO_ASSIGN_OR_RETURN(auto reply, co_await state_->store->history(std::move(request)));
   CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
   while (!reply.entries().empty() && !seen.in_line(from_wire(reply.entries().rbegin()->version()))) {
