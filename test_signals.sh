@@ -98,6 +98,7 @@ rm screen
 TERM=dumb XDG_STATE_HOME=$folder script -qfec "tty >tty; $bin/understudy --data $cluster; exec cat" screen <input >/dev/null 2>&1 &
 terminal=$!
 exec 9>input
+holds() { [ "$(understudy READ "$1")" = "$2" ]; }
 has_mode() { stty -a -F "$(<tty)" | tr ' ' '\n' | grep -qx -- "$1"; }
 check 'the prompt takes keys one by one' until_true 20 has_mode -icanon
 login=$(pgrep -P $terminal)
@@ -107,11 +108,19 @@ check 'a password is asked for' until_true 20 shown assword
 check 'and not shown' has_mode -echo
 kill -INT "$client"
 check '^C ends the question' until_true 20 shown interrupted
-printf 'CREATEFOLDER /next\n' >&9
+printf 'CREATE /pasted\nCREATEFOLDER /next\n' >&9
 check 'and the next line arrives whole' until_true 20 shown 'created folder /next'
+until_true 20 has_mode -icanon
+printf 'APPEND /pasted "a\tb"\n' >&9
+check 'a tab that is pasted stays' until_true 20 holds /pasted $'a\tb'
+until_true 20 has_mode -icanon
+printf 'LOGIN bob hunter2\n' >&9
+check 'a password on the line is refused' until_true 20 shown 'fewer arguments'
 until_true 20 has_mode -icanon
 kill -TERM "$client"
 until_true 20 ended "$client"
+check 'the history outlasts a signal' grep -q pasted "$folder/understudy/history"
+check 'without that password' eval '! grep hunter2 "$folder/understudy/history"'
 check 'SIGTERM at the prompt leaves the echo on' has_mode echo
 kill -TERM "$login"
 exec 9>&-

@@ -37,6 +37,12 @@ check 'and nothing is called ~' test ! -e '~'
 check 'in quotes it is a name like any other' script 'SYNC --back / "~"'
 check 'such a folder stays in use' script 'GET /note ~/here'
 check 'and gets the file' test -s './~/here'
+check '--json behind a command counts for its error' says '^{"error"' script 'READ /missing --json'
+check 'also for a wrong command line' says '^{"error"' understudy READ --json
+check 'VIEW -l tells size and count of one version' says '"size_bytes":9,.*"characters":9' \
+  script $'APPEND /note abc\nVIEW -l --json'
+mkdir -p dated/epoch && touch -d @0 dated/epoch
+check 'a folder of 1970 has a time' says '"modified":"1970-' script $'PUT -r dated /dated\nINFO /dated/epoch --json'
 check 'a script names the line whose quote is open' says 'not closed (line 3)$' script $'PWD\n\nREAD "note'
 check 'and one that is no command, behind an edit' says '(line 4)$' script $'WRITE /note 0\n0 A\nETIRW\nFOO'
 rm -r './~'

@@ -97,7 +97,7 @@ Task<void> run_commands(Shell* shell, const ClientOptions* options, int* status)
 
 Task<void> run_at_prompt(UvRuntime* runtime, Shell* shell, int* status) {
   const TerminalModes modes;  // A signal may end this while the editor has changed them.
-  LineEditor editor(shell->env, history_file());
+  LineEditor editor(shell->env, history_file(), may_hold_password);
   auto running = shell->run_interactive(&editor, [runtime] { return runtime->signal({SIGINT}); });
   *status = co_await running;
 }
@@ -315,6 +315,7 @@ int run(const std::vector<std::string>& arguments) {
     std::vector<Word> words;
     for (const std::string& argument : options.command) words.push_back({argument, false});
     if (auto command = parse_command(words); !command) {
+      out.set(options.json || std::ranges::count(arguments, "--json") > 0, options.quiet);
       return fail_with(out, command.error().error, command.error().usage);
     }
   }

@@ -30,6 +30,13 @@ TEST(Completion, LettersOfAnyScriptStayWhole) {
   EXPECT_EQ(complete_word("READ x", {{"xä"}, {"xö"}}).choices, (std::vector<std::string>{"xä", "xö"}));
 }
 
+TEST(Completion, ANameThatCannotBeTypedIsOnlyShown) {
+  for (const auto& [name, shown] : {std::pair{"z\xe9", "z\\xe9"}, {"z\x1b[7m", "z\\x1b[7m"}}) {
+    EXPECT_EQ(complete_word("PUT z", {{name}}).choices, std::vector<std::string>{shown});
+    EXPECT_EQ(completed("PUT z", {{name}}), "PUT z");
+  }
+}
+
 TEST(Columns, WidthIsWhatATerminalShows) {
   EXPECT_EQ(columns("abc"), 3u);
   EXPECT_EQ(columns("会议"), 4u);

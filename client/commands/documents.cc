@@ -236,7 +236,10 @@ Task<Status> run_locks(Shell* shell, Command command) {
   }
   for (const auto& open : reply.locks()) show_lock(shell, open);
   for (const auto& pair : reply.unanswered()) shell->out.note("note: " + pair + " could not be asked");
-  if (reply.locks().empty() && !reply.unanswered().empty()) co_return fail(Code::kUnavailable, "nobody knows now whether a sentence is open; try again");
+  if (!reply.unanswered().empty()) {
+    co_return fail(Code::kUnavailable, reply.locks().empty() ? "nobody knows now whether a sentence is open; try again"
+                                                             : "nobody knows now whether more sentences are open; try again");
+  }
   if (reply.locks().empty() && !shell->out.json()) shell->out.note("no sentence is open");
   co_return Status{};
 }

@@ -158,7 +158,14 @@ std::string long_line(std::string_view words, std::string_view characters, std::
 void show_long(Shell* shell, const Listed& file) {
   const wire::StatReply* stat = file.stat && file.stat->has_value() ? &**file.stat : nullptr;
   if (shell->out.json()) {
-    Json object = entry_object(file.entry, "path");
+    // The name node may not have heard yet of the version that was counted.
+    wire::Entry entry = file.entry;
+    if (stat && from_wire(stat->version()) >= from_wire(entry.announced())) {
+      entry.set_size_bytes(stat->size_bytes());
+      *entry.mutable_announced() = stat->version();
+      put_attributes(entry, attributes_of(*stat));
+    }
+    Json object = entry_object(entry, "path");
     if (stat) {
       object.count("words", stat->words()).count("characters", stat->characters());
       object.time("accessed", stat->accessed_us()).text("accessed_by", stat->accessed_by());

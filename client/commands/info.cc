@@ -77,7 +77,7 @@ void show_folder(Shell* shell, const std::string& path, const wire::Location& lo
   if (shell->out.json()) {
     Json object;
     object.text("path", path).text("kind", location.kind() == wire::KIND_LINK ? "link" : "folder").text("owner", name.owner());
-    object.text("id", fmt::format("{:016x}", location.file_id())).time("modified", name.modified_us());
+    object.text("id", fmt::format("{:016x}", location.file_id())).time("modified", attributes_of(name).modified);
     object.texts("readers", {reply.location().name().readers().begin(), reply.location().name().readers().end()});
     object.texts("writers", {reply.location().name().writers().begin(), reply.location().name().writers().end()});
     object.list("access", access_objects(reply));

@@ -220,9 +220,17 @@ Task<void> SentenceEdit::keep() {
     Turn turn(&turn_);
     if (!edit_ || error_ || edit_->opened.session() != watched) continue;
     Patience patience(session_->awake(), session_->options().timeout, printable(path_), false);
+    // If the writer gives up meanwhile, nobody learns of the sentence that is being opened. It ends with its connection.
+    struct Asking {
+      Session* session;
+      ~Asking() {
+        if (session != nullptr) session->drop_unsent();
+      }
+    } asking{session_};
     auto taking = take_again(handed_over ? "its server handed over" : "its connection was lost", &patience,
                              handed_over ? Cause::kHandedOver : Cause::kLost);
     auto taken = co_await taking;
+    asking.session = nullptr;
     if (!taken) tell_("your sentence is lost (" + taken.error().message + "); what you typed is shown at your next line");
   }
 }

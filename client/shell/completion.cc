@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/path.h"
 #include "common/base/utf8.h"
 
 namespace understudy::client {
@@ -71,13 +72,15 @@ Completion complete_word(std::string_view line, const std::vector<Candidate>& ca
   const OpenWord word = open_word(line);
   Completion completion{.begin = word.begin, .text = std::string(line.substr(word.begin)), .choices = {}};
   if (candidates.empty()) return completion;
-  if (candidates.size() == 1) {
+  // The line editor takes no bytes that are not UTF-8.
+  if (candidates.size() == 1 && printable_whole(candidates.front().text) == candidates.front().text) {
     completion.text = put_in_line(candidates.front().text, candidates.front().ends);
     return completion;
   }
   const std::string same = common_beginning(candidates);
-  if (same.size() > word.text.size()) completion.text = put_in_line(same, false);
-  for (const Candidate& candidate : candidates) completion.choices.push_back(candidate.text);
+  if (same.size() > word.text.size() && printable_whole(same) == same)
+    completion.text = put_in_line(same, false);
+  for (const Candidate& candidate : candidates) completion.choices.push_back(printable_whole(candidate.text));
   return completion;
 }
 

@@ -419,4 +419,12 @@ Result<ByteRange> parse_range(std::string_view text) {
   return range;
 }
 
+bool may_hold_password(std::string_view line) {
+  const std::string_view text = trimmed(line);
+  const CommandSpec* spec = find_command(text.substr(0, text.find_first_of(" \t")));
+  if (spec == nullptr || (spec->id != CommandId::kLogin && spec->id != CommandId::kAddUser && spec->id != CommandId::kPasswd)) return false;
+  const auto words = split_line(line);
+  return !words || !parse_command(*words);
+}
+
 }  // namespace understudy::client

@@ -94,6 +94,9 @@ std::expected<std::vector<Word>, Refusal> split_line(std::string_view line);
 // Not for no words.
 std::expected<Command, Refusal> parse_command(const std::vector<Word>& words);
 
+// Whether it is a refused line of a command that asks for a password: people type that behind the name.
+bool may_hold_password(std::string_view line);
+
 // What pasted words have that nobody sees: "; ..." behind a refusal, or nothing.
 std::string pasted_hint(const std::vector<Word>& words);
 

@@ -86,6 +86,8 @@ class Shell::ForThisCommand {
   Status refused_;
 };
 
+static bool asks_for_json(const Command& command) { return std::ranges::count(command.program, "--json") > 0; }
+
 static bool is_local_path(const Command& command, size_t argument) {
   const bool is_last = argument + 1 == command.arguments.size();
   switch (command.spec->id) {
@@ -131,6 +133,7 @@ Task<int> Shell::run_script(bool keep_going) {
     if (line && !*line) break;
     Refusal refusal;
     bool refused = true;
+    bool as_json = false;
     if (!line) {
       refusal.error = std::move(line).error();
     } else if (auto words = split_line(**line); !words) {
@@ -144,6 +147,7 @@ Task<int> Shell::run_script(bool keep_going) {
         co_await skipping;
       }
     } else {
+      as_json = asks_for_json(*command);
       auto running = run_command(*std::move(command));
       Status status = co_await running;
       refused = !status;
@@ -153,7 +157,7 @@ Task<int> Shell::run_script(bool keep_going) {
     // What follows may count on results that are lost.
     if (!refused && first_failure == kExitDone && !out.console().output_state()) first_failure = 1;
     if (!refused) continue;
-    out.error(refusal.error);
+    out.error(refusal.error, as_json);
     if (first_failure == kExitDone) first_failure = refusal.usage ? kExitUsage : exit_status(refusal.error);
     // Input that cannot be read does not become readable.
     if (!line) break;
@@ -179,7 +183,7 @@ Task<Result<std::optional<std::string>>> Shell::next_line(std::string prompt) {
   auto reading = editor_->read(std::move(prompt));
   auto event = co_await reading;
   while (event.kind == LineEditor::Event::Kind::kComplete) {
-    auto completing = editor_->complete({});
+    auto completing = editor_->complete({.text = "\t"});
     event = co_await completing;
   }
   if (event.kind == LineEditor::Event::Kind::kLine) co_return std::optional(event.text);
@@ -338,10 +342,11 @@ Task<int> Shell::run_interactive(LineEditor* editor, std::function<Future<int>()
       out.error(command.error().error);
       continue;
     }
+    const bool as_json = asks_for_json(*command);
     auto running = run_interruptible(*std::move(command), interrupted);
     Status status = co_await running;
     out.flush();
-    if (!status) out.error(with_hint(std::move(status).error(), *words));
+    if (!status) out.error(with_hint(std::move(status).error(), *words), as_json);
   }
   co_return kExitDone;
 }

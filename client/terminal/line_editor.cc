@@ -1,6 +1,7 @@
 #include "client/terminal/line_editor.h"
 
 #include <histedit.h>
+#include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -26,6 +27,11 @@ int characters(std::string_view text) {
   return count;
 }
 
+bool more_input_waits() {
+  pollfd input{.fd = 0, .events = POLLIN, .revents = 0};
+  return ::poll(&input, 1, 0) > 0;
+}
+
 }  // namespace
 
 // Shared with the thread; everything under `mutex` but the libedit handles, which
@@ -42,6 +48,7 @@ struct LineEditor::Thread {
 
   std::string prompt;
   std::string history_file;
+  bool (*is_secret)(std::string_view line) = nullptr;
   bool interrupted = false;
   ::EditLine* editor = nullptr;
   History* history = nullptr;
@@ -65,6 +72,7 @@ struct LineEditor::Thread {
     Thread* self = of(editor);
     const LineInfo* line = el_line(editor);
     std::string before(line->buffer, line->cursor);
+    const bool pasted = more_input_waits();
     Replacement replacement;
     {
       std::unique_lock lock(self->mutex);
@@ -75,6 +83,7 @@ struct LineEditor::Thread {
       replacement = *std::exchange(self->replacement, std::nullopt);
     }
     const std::string old = before.substr(std::min(replacement.begin, before.size()));
+    if (pasted && replacement.text == old && replacement.choices.empty()) replacement.text += '\t';
     if (replacement.text != old) {
       el_deletestr(editor, characters(old));
       el_insertstr(editor, replacement.text.c_str());
@@ -112,9 +121,14 @@ struct LineEditor::Thread {
     el_set(editor, EL_BIND, "^R", "em-inc-search-prev", nullptr);
   }
 
-  void close() {
+  // Saved at once: a terminal that is closed leaves no time for that.
+  void remember(const std::string& line) {
     HistEvent event_;
+    ::history(history, &event_, H_ENTER, line.c_str());
     if (!history_file.empty()) ::history(history, &event_, H_SAVE, history_file.c_str());
+  }
+
+  void close() {
     history_end(history);
     el_end(editor);
   }
@@ -127,10 +141,7 @@ struct LineEditor::Thread {
     if (text == nullptr || size <= 0) return {Event::Kind::kEnd, ""};
     std::string line(text, size);
     if (line.ends_with('\n')) line.pop_back();
-    if (line.find_first_not_of(" \t") != line.npos) {
-      HistEvent event_;
-      ::history(history, &event_, H_ENTER, line.c_str());
-    }
+    if (line.find_first_not_of(" \t") != line.npos && !is_secret(line)) remember(line);
     return {Event::Kind::kLine, line};
   }
 
@@ -156,7 +167,9 @@ struct LineEditor::Thread {
   }
 };
 
-LineEditor::LineEditor(Env& env, std::string history_file) : env_(env), thread_(std::make_shared<Thread>()) {
+LineEditor::LineEditor(Env& env, std::string history_file, bool (*is_secret)(std::string_view line))
+    : env_(env), thread_(std::make_shared<Thread>()) {
+  thread_->is_secret = is_secret;
   thread_->history_file = std::move(history_file);
   // No signal is delivered to the editor's thread.
   sigset_t all, before;
@@ -170,7 +183,7 @@ LineEditor::~LineEditor() {
   std::unique_lock lock(thread_->mutex);
   thread_->stopping = true;
   thread_->changed.notify_all();
-  // The history is saved before the process ends.
+  // libedit gives the terminal back before the process ends.
   thread_->changed.wait(lock, [this] { return thread_->closed || thread_->reading; });
 }
 

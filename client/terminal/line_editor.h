@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/env/env.h"
@@ -14,8 +15,8 @@ namespace understudy::client {
 
 class LineEditor {
  public:
-  // `history_file`: empty for none.
-  LineEditor(Env& env, std::string history_file);
+  // `history_file`: empty for none. `is_secret` says which lines stay out of the history; the editor's thread calls it.
+  LineEditor(Env& env, std::string history_file, bool (*is_secret)(std::string_view line));
   ~LineEditor();
   LineEditor(const LineEditor&) = delete;
   LineEditor& operator=(const LineEditor&) = delete;

@@ -44,12 +44,13 @@ void Output::wipe_progress() const {
   if (std::exchange(progress_drawn_, false)) console_.write(Console::Stream::kError, "\r\x1b[K");
 }
 
-void Output::error(const Error& error) {
+void Output::error(const Error& error, bool as_json) {
   flush();
+  as_json = as_json || json_;
   // As with cat, the exit status tells it.
-  if (!json_ && error.message.ends_with(kReaderHasLeft)) return;
+  if (!as_json && error.message.ends_with(kReaderHasLeft)) return;
   std::string line;
-  if (json_) {
+  if (as_json) {
     Json inner;
     inner.text("code", code_name(error.code)).text("message", error.message);
     line = Json().object("error", inner).str();
@@ -61,7 +62,7 @@ void Output::error(const Error& error) {
     }
   }
   wipe_progress();
-  if (!json_) line = wrapped(line, console_.columns(Console::Stream::kError));
+  if (!as_json) line = wrapped(line, console_.columns(Console::Stream::kError));
   console_.write(Console::Stream::kError, line + "\n");
 }
 

@@ -42,7 +42,8 @@ class Output {
   void note(std::string_view text);
   // With -q too: what was read is known not to be what was written last.
   void urgent_note(std::string_view text);
-  void error(const Error& error);
+  // `as_json`: also if the other output is text.
+  void error(const Error& error, bool as_json = false);
   // False once standard output takes nothing more.
   bool flush();
 

@@ -102,6 +102,7 @@ class ClusterStage final : public Stage {
     verb("as", "as USER: COMMAND [< TEXT]", 2, &ClusterStage::run_as);
     verb("begin", "begin USER: COMMAND [< TEXT]", 2, &ClusterStage::begin);
     verb("type", "type USER: LINE", 2, &ClusterStage::type);
+    verb("end-input", "end-input USER", 1, &ClusterStage::end_input);
     verb("end", "end USER", 1, &ClusterStage::end);
     verb("local", "local USER FILE BYTES", 3, &ClusterStage::local);
     verb("same", "same USER FILE FILE", 3, &ClusterStage::same);
@@ -331,6 +332,12 @@ class ClusterStage final : public Stage {
     run->second->type(typed.line + "\n");
     // Long enough for it to have been taken in and answered.
     world_.run_for(50ms);
+    return "";
+  }
+  Output end_input(const ScriptCommand& command) {
+    auto run = under_way_.find(command.words[0]);
+    if (run == under_way_.end()) return fail(Code::kNotFound, command.words[0] + " is at nothing");
+    run->second->end_input();
     return "";
   }
   Output end(const ScriptCommand& command) {

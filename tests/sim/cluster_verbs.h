@@ -8,6 +8,7 @@
 //   as USER: COMMAND [< TEXT]        a command of the shell, to its end; TEXT (with \n) is its input
 //   begin USER: COMMAND              … under way while the story goes on
 //   type USER: LINE                  a line of its input
+//   end-input USER                   as ^D
 //   end USER                         its answer, once it ends
 //   local USER FILE BYTES            a file of so many bytes on the user's machine
 //   same USER FILE FILE
