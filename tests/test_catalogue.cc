@@ -83,24 +83,6 @@ TEST_F(CatalogueTest, ThePairOfAFileIsFoundThoughItMovesBehindTheWalk) {
   EXPECT_FALSE(found_after("/t/a/f", "/f"));
 }
 
-TEST_F(CatalogueTest, LinksLeadNoNewNameBeyondTheLongestPath) {
-  make_pair();
-  std::string deep;
-  while (deep.size() + 201 <= kPathSizeMax) deep += "/" + std::string(200, 'd');
-  done(folder(deep, true));
-  done(link("/short", deep));
-  const std::string fits = "/short/" + std::string(kPathSizeMax - deep.size() - 1, 'f');
-  for (Command command : {file(fits + "1"), folder(fits + "2"), folder(fits + "/3", true), link(fits + "4", "x")}) {
-    command.set_level(kLevelOfFittingPaths);
-    refused(Code::kInvalid, command);
-    command.set_level(kLevelOfFittingPaths - 1);
-    done(command);  // As in the logs that there are.
-  }
-  Command longest = file(fits.substr(0, fits.size() - 1) + "g");
-  longest.set_level(kLevelOfFittingPaths);
-  done(longest);
-}
-
 TEST_F(CatalogueTest, Links) {
   make_pair();
   done(folder("/real/deep", true));

@@ -101,7 +101,7 @@ TEST_F(ChangesAtOnce, ANameThatHasOnlyAKeyGetsATokenForAnother) {
   EXPECT_EQ(carried_out({"JOINTOKEN --for fourth"}), 0);
 }
 
-TEST_F(ChangesAtOnce, StatusTellsThatAnUnfinishedJoinHoldsUpARetirement) {
+TEST_F(ChangesAtOnce, AnUnfinishedJoinHoldsUpARetirementOnlyIfNoLevelIsKnownAndStatusTellsThat) {
   start();
   join({"ss2", "ss2_backup"});
   perform("BALANCE pause");
@@ -111,7 +111,15 @@ TEST_F(ChangesAtOnce, StatusTellsThatAnUnfinishedJoinHoldsUpARetirement) {
   cluster_.start("nm2");
   for (int n = 0; n < 300 && !perform("NAMENODES").contains("nm2"); ++n) world_.run_for(100ms);
   kill("nm2");
-  const std::string status = perform("STATUS");
+  std::string status = perform("STATUS");
+  EXPECT_FALSE(status.contains("waits for a name node")) << status;
+
+  ASSERT_TRUE(cluster_.stop("nm"));
+  world_.run_for(5s);
+  world_.host("nm").disk.put("/data/levels", "");
+  cluster_.start("nm");
+  world_.run_for(5s);
+  status = perform("STATUS");
   EXPECT_TRUE(status.contains("waits for a name node")) << status;
 }
 

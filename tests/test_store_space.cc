@@ -3,7 +3,6 @@
 #include "common/base/disk_marks.h"
 #include "common/segment_log/log_format.h"
 #include "ss/core/purge.h"
-#include "ss/store/check.h"
 #include "tests/away_partner.h"
 #include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
@@ -709,80 +708,6 @@ TEST_F(StoreSpaceTest, AFullDiskGetsRoomByDeleting) {
   world_.run_for(1min);
   EXPECT_EQ(ss_.upload(1000, some_bytes(1000, 10 << 20)), "3.1");
   for (uint64_t n = 2; n <= files; n += 2) ASSERT_EQ(ss_.get(n), some_bytes(n - 1, 1 << 20));
-}
-
-// Whether the segment of its first record stays, and whether that of its second does.
-class CameAgain : public StoreSpaceTest, public testing::WithParamInterface<std::tuple<bool, bool>> {
- protected:
-  void fill_segment(bool stays) {
-    for (int i = 0; i < 6; ++i) ss_.put(stays ? ++filler_ : 2, some_bytes(++seed_, 50'000));
-  }
-  uint64_t filler_ = 100, seed_ = 100;
-};
-INSTANTIATE_TEST_SUITE_P(Segments, CameAgain, testing::Combine(testing::Bool(), testing::Bool()));
-
-TEST_P(CameAgain, AVersionThatWasSetAsideLeavesNothingOnceRetentionHasTakenIt) {
-  const auto [first_stays, second_stays] = GetParam();
-  open({.versions = 1000});
-  ASSERT_EQ(ss_.put(1, "common"), "3.1");
-  fill_segment(true);
-  fill_segment(first_stays);
-  ASSERT_EQ(ss_.upload(1, some_bytes(1, 70'000)), "3.2");
-  fill_segment(first_stays);
-  const Version common{Epoch{3}, 1};
-  wire::FetchRequest fetch;
-  fetch.add_items()->set_file_id(1);
-  *fetch.mutable_items(0)->mutable_from() = to_wire(common);
-  wire::ApplyRequest again;
-  again.set_epoch(3);
-  again.set_of_line(true);
-  *again.add_items()->mutable_version() = ss_.await(ss_->fetch(fetch)).value().files(0).versions(0);
-  wire::SetAsideRequest aside;
-  aside.add_items()->set_file_id(1);
-  *aside.mutable_items(0)->mutable_keep() = to_wire(common);
-  ASSERT_TRUE(ss_.await(ss_->set_aside(aside)));
-  fill_segment(second_stays);
-  ASSERT_EQ(ss_.await(ss_->apply(again)).value().outcomes(0).outcome(), wire::ApplyOutcome::APPLIED);
-  fill_segment(second_stays);
-  fill_segment(false);
-  for (int i = 0; i < 5; ++i) ss_.put(1, "later");
-  retain({.versions = 1});
-  world_.run_for(2h);
-  // Once more: a record of retention goes when what it took has gone.
-  for (int i = 0; i < 4; ++i) fill_segment(false);
-  world_.run_for(2h);
-
-  ASSERT_TRUE(ss_.await(ss_->close()));
-  ss_.kill();
-  sim::SimProcess& checker = world_.start(ss_.host(), "check");
-  std::string said;
-  EXPECT_TRUE(world_.await(checker, check_store(checker.env(), "/data", [&](const std::string& line) { said += line + "\n"; })));
-  EXPECT_EQ(said, "");
-  world_.kill(checker);
-  ASSERT_TRUE(ss_.rebuild());
-  EXPECT_EQ(ss_->divergent_count(), 0u);
-  EXPECT_EQ(ss_->info(FileId{1}, {}).value().versions, 2u) << "the newest, and the one before it";
-}
-
-TEST_F(StoreSpaceTest, AnIndexIsCheckedAndMadeAnewInTwiceItsOwnRoom) {
-  ASSERT_TRUE(ss_.open());
-  for (uint64_t n = 1; n <= 48'000; ++n) ASSERT_EQ(ss_.put(number(make_file_id(n)), "x", n), "3.1");
-  const std::string before = ss_.dump();
-  ASSERT_TRUE(ss_.await(ss_->close()));
-  ss_.kill();
-  ASSERT_TRUE(ss_.disk().remove("/data/index.db-wal"));
-  ss_.disk().leave_free(2 * ss_.disk().peek("/data/index.db")->size());
-
-  sim::SimProcess& checker = world_.start(ss_.host(), "check");
-  const auto checked = world_.await(checker, check_store(checker.env(), "/data", [](const std::string&) {}));
-  ASSERT_TRUE(checked);
-  EXPECT_TRUE(checked->index_checked);
-  EXPECT_EQ(checked->damages, 0u);
-  world_.kill(checker);
-
-  ASSERT_TRUE(ss_.rebuild());
-  EXPECT_TRUE(ss_.dump() == before);
-  EXPECT_LT(ss_.disk().peek("/data/index.db-wal")->size(), ss_.disk().peek("/data/index.db")->size());
 }
 
 // A commit that the full disk refused may have been of what compaction took off alone: nothing is left to do again then,

@@ -115,7 +115,7 @@ Bytes Catalogue::apply_to_transaction(uint64_t index, BytesView bytes) {
 
   const RequestId request{command.request().client(), command.request().sequence()};
   if (auto first = first_answer(request, command.user())) return serialized(*first);
-  Change change{.index = index, .now_us = cluster.time_us, .user = command.user(), .level = command.level()};
+  Change change{.index = index, .now_us = cluster.time_us, .user = command.user()};
   if (command.clock_us() != 0) change.clock_us = command.clock_us();
   change.outcome.set_raft_index(index);
   dispatch(command, change);
@@ -231,7 +231,7 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
 void Catalogue::together(const wire::Together& command, Change& change) {
   FileId made_last = kNoFile;
   for (const wire::Command& each : command.commands()) {
-    Change one{.index = change.index, .now_us = change.now_us, .clock_us = change.clock_us, .user = change.user, .level = change.level};
+    Change one{.index = change.index, .now_us = change.now_us, .clock_us = change.clock_us, .user = change.user};
     one.losers = std::move(change.losers);
     if (each.has_create_file_beside()) one.beside = made_last;
     if (each.has_together()) {

@@ -14,7 +14,6 @@ struct Catalogue::Change {
   int64_t now_us = 0;
   int64_t clock_us = now_us;  // For what is compared with the times that storage servers give to versions.
   std::string user;
-  uint32_t level = 0;  // nm/core/command_level.h
   wire::CommandOutcome outcome;
   std::vector<wire::Event> events;  // Beside those that came with the command.
   bool without_given_up = false;    // MoveStep's.

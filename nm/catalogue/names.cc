@@ -3,7 +3,6 @@
 
 #include "nm/catalogue/change.h"
 #include "nm/catalogue/recovered_name.h"
-#include "nm/core/command_level.h"
 
 namespace understudy {
 namespace {
@@ -22,12 +21,6 @@ Result<std::vector<std::string>> linked(const std::vector<std::string>& names, s
   if (!found) return fail(Code::kNotFound, shown(target) + ": a link that leads nowhere");
   found->insert(found->end(), names.begin() + static_cast<std::ptrdiff_t>(count), names.end());
   return found;
-}
-
-// A short path can lead deep by links, and a client that walks the tree could not name what is made there.
-Status check_size(std::string_view path, size_t real_size, uint32_t level) {
-  if (real_size <= kPathSizeMax || level < kLevelOfFittingPaths) return {};
-  return fail(Code::kInvalid, fmt::format("{}: without its links this path has {} bytes; a path has at most {}", shown(path), real_size, kPathSizeMax));
 }
 
 }  // namespace
@@ -124,7 +117,6 @@ void Catalogue::create_file(const wire::CreateFile& command, Change& change) {
     return;
   }
   if (auto may = check_right(found->folder, change.user, Right::kWrite); !may) return change.refuse(may.error());
-  if (auto fits = check_size(command.path(), found->path_size, change.level); !fits) return change.refuse(fits.error());
   if (store_->pairs.empty()) {
     return change.refuse(Code::kUnavailable, "no storage server has registered yet; start one and try again");
   }
@@ -195,8 +187,6 @@ void Catalogue::create_folder(const wire::CreateFolder& command, Change& change)
     return change.refuse(Code::kNotFound, shown(up_to(made_from)) + ": no such folder");
   }
   if (auto may = check_right(folder, change.user, Right::kWrite); !may) return change.refuse(may.error());
-  for (size_t i = made_from; i < names->size(); ++i) path_size += 1 + (*names)[i].size();
-  if (auto fits = check_size(command.path(), path_size, change.level); !fits) return change.refuse(fits.error());
   // Older programs ended over two of one name, and may have logged more that counts on the new folder.
   if (const auto taken = store_->child(folder, (*names)[made_from])) {
     Node aside = *taken;
@@ -212,6 +202,7 @@ void Catalogue::create_folder(const wire::CreateFolder& command, Change& change)
     if (i + 1 == names->size()) set_attributes_of_row(node, attributes_of(command));
     store_->insert_node(node);
     folders_.add(folder, node.name, {node.id, node.meta_version});
+    path_size += 1 + node.name.size();
     inherit(node.parent, node, change);
     queue_name(node, change);
     folder = node.id;
@@ -245,7 +236,6 @@ void Catalogue::create_link(const wire::CreateLink& command, Change& change) {
     return;
   }
   if (auto may = check_right(found->folder, change.user, Right::kWrite); !may) return change.refuse(may.error());
-  if (auto fits = check_size(command.path(), found->path_size, change.level); !fits) return change.refuse(fits.error());
   Node node = new_node(*found, NodeKind::kLink, change);
   node.link_target = command.target();
   if (!command.owner().empty()) node.owner = command.owner();

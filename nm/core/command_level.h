@@ -38,7 +38,6 @@ inline constexpr uint32_t kLevelOfRowsAsSeen = 18;       // JobDone.newest.versi
 inline constexpr uint32_t kLevelOfToldGroupEnds = 19;    // SetGroup.tells_servers.
 inline constexpr uint32_t kLevelOfRequestsAnew = 19;     // AskAccess.numbers_anew.
 inline constexpr uint32_t kLevelOfOwnDeleted = 19;       // of_owner.
-inline constexpr uint32_t kLevelOfFittingPaths = 20;  // No field: links lead no new name beyond kPathSizeMax.
-inline constexpr uint32_t kCommandLevel = kLevelOfFittingPaths;
+inline constexpr uint32_t kCommandLevel = kLevelOfToldGroupEnds;
 
 }  // namespace understudy
