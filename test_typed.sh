@@ -37,8 +37,8 @@ check 'and nothing is called ~' test ! -e '~'
 check 'in quotes it is a name like any other' script 'SYNC --back / "~"'
 check 'such a folder stays in use' script 'GET /note ~/here'
 check 'and gets the file' test -s './~/here'
-check '--json behind a command counts for its error' says '^{"error"' script 'READ /missing --json'
-check 'also for a wrong command line' says '^{"error"' understudy READ --json
+check '--json behind a command counts for its error' says '^{"error":{"code":"NOT_FOUND"' script 'READ /missing --json'
+check 'also for a wrong command line' says '^{"error":{"code":"INVALID"' understudy READ --json
 check 'VIEW -l tells size and count of one version' says '"size_bytes":9,.*"characters":9' \
   script $'APPEND /note abc\nVIEW -l --json'
 mkdir -p dated/epoch && touch -d @0 dated/epoch

@@ -350,7 +350,7 @@ wire::HelloRequest NameNode::member_hello() const {
   return hello;
 }
 
-// It could not follow the log with less.
+// At least that of the log: a name node that knew less could not follow it.
 uint32_t NameNode::level_of(raft::MemberId member) const {
   return std::max(levels_.of(member).value_or(0), catalogue_ ? catalogue_->applied_level() : 0);
 }
@@ -366,7 +366,7 @@ Task<void> NameNode::keep_levels() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtLevelsEvery);
     co_await pause;
-    // After a start the catalogue may have nothing to apply.
+    // The log's level goes into the file too: after a start there may be nothing to apply.
     for (const raft::Member& member : raft_->raft().membership()) {
       if (member.id != me_.id && level_of(member.id) > 0) levels_.heard(member.id, level_of(member.id));
     }

@@ -72,7 +72,7 @@ Completion complete_word(std::string_view line, const std::vector<Candidate>& ca
   const OpenWord word = open_word(line);
   Completion completion{.begin = word.begin, .text = std::string(line.substr(word.begin)), .choices = {}};
   if (candidates.empty()) return completion;
-  // The line editor takes no bytes that are not UTF-8.
+  // The line editor would drop, or act on, what cannot be shown.
   if (candidates.size() == 1 && printable_whole(candidates.front().text) == candidates.front().text) {
     completion.text = put_in_line(candidates.front().text, candidates.front().ends);
     return completion;
