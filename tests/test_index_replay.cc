@@ -17,8 +17,9 @@ class IndexReplayTest : public testing::Test {
   StoreOnHost ss_{world_, "ss1"};
 };
 
-// Whether the segment of its first record stays, and whether that of its second does.
-class CameAgain : public IndexReplayTest, public testing::WithParamInterface<std::tuple<bool, bool>> {
+// Whether the segment of its first record stays, whether that of its second does, and whether the TRIM
+// behind the second is damaged.
+class CameAgain : public IndexReplayTest, public testing::WithParamInterface<std::tuple<bool, bool, bool>> {
  protected:
   void retain(Retention retention) {
     constexpr Lsn kAll{UINT64_MAX};
@@ -28,12 +29,26 @@ class CameAgain : public IndexReplayTest, public testing::WithParamInterface<std
   void fill_segment(bool stays) {
     for (int i = 0; i < 6; ++i) ss_.put(stays ? ++filler_ : 2, some_bytes(++seed_, 50'000));
   }
+  void damage_and_mend(const Bytes& record) {
+    int found = 0;
+    const auto names = ss_.process().env().disk.list("/data/segments").value();
+    for (const std::string& name : names) {
+      const std::string path = "/data/segments/" + name;
+      const size_t at = ss_.disk().peek(path)->find(record);
+      found += at != Bytes::npos && ss_.disk().flip_bit(path, at);
+    }
+    ASSERT_EQ(found, 1);
+    ss_.spawn(ss_->scrub({.bytes_per_second = 64 << 20}));
+    world_.run_until([&] { return ss_->scrub_status().last_end_us() != 0; }, 1h);
+    ASSERT_EQ(ss_->scrub_status().damaged(), 0u);
+  }
   uint64_t filler_ = 100, seed_ = 100;
 };
-INSTANTIATE_TEST_SUITE_P(Segments, CameAgain, testing::Combine(testing::Bool(), testing::Bool()));
+INSTANTIATE_TEST_SUITE_P(Segments, CameAgain,
+                         testing::Combine(testing::Bool(), testing::Bool(), testing::Bool()));
 
 TEST_P(CameAgain, AVersionThatWasSetAsideLeavesNothingOnceRetentionHasTakenIt) {
-  const auto [first_stays, second_stays] = GetParam();
+  const auto [first_stays, second_stays, is_damaged] = GetParam();
   ss_.options.segment_size = 256 << 10;
   ASSERT_TRUE(ss_.open());
   retain({.versions = 1000});
@@ -50,6 +65,12 @@ TEST_P(CameAgain, AVersionThatWasSetAsideLeavesNothingOnceRetentionHasTakenIt) {
   again.set_epoch(3);
   again.set_of_line(true);
   *again.add_items()->mutable_version() = ss_.await(ss_->fetch(fetch)).value().files(0).versions(0);
+  wire::TrimRecord trim;
+  trim.set_file_id(1);
+  *trim.add_versions()->mutable_version() = to_wire(Version{Epoch{3}, 2});
+  trim.mutable_versions(0)->set_lsn(
+      number(ss_.engine().index().version(FileId{1}, {Epoch{3}, 2}).value()->lsn));
+  trim.mutable_versions(0)->set_gone(true);
   wire::SetAsideRequest aside;
   aside.add_items()->set_file_id(1);
   *aside.mutable_items(0)->mutable_keep() = to_wire(common);
@@ -57,6 +78,7 @@ TEST_P(CameAgain, AVersionThatWasSetAsideLeavesNothingOnceRetentionHasTakenIt) {
   fill_segment(second_stays);
   ASSERT_EQ(ss_.await(ss_->apply(again)).value().outcomes(0).outcome(), wire::ApplyOutcome::APPLIED);
   fill_segment(second_stays);
+  if (is_damaged) damage_and_mend(trim.SerializeAsString());
   fill_segment(false);
   for (int i = 0; i < 5; ++i) ss_.put(1, "later");
   retain({.versions = 1});

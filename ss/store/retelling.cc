@@ -47,9 +47,10 @@ Task<Status> Retelling::repeat_small_records() {
     CO_ASSIGN_OR_RETURN(StoredVersionRef loaded, co_await contents_.load_head(file));
     CO_ASSIGN_OR_RETURN(auto versions, core_.index().aside(file));
     CO_ASSIGN_OR_RETURN(auto recovered, core_.index().recovered(file));
+    std::ranges::sort(recovered, {}, &VersionRow::version);
     std::vector<Version> rescued, others;
     for (Version version : versions) {
-      const bool was_rescued = std::ranges::find(recovered, version, &VersionRow::version) == recovered.end();
+      const bool was_rescued = !std::ranges::binary_search(recovered, version, {}, &VersionRow::version);
       (was_rescued ? rescued : others).push_back(version);
     }
     for (bool were_rescued : {true, false}) {
@@ -115,14 +116,15 @@ Status Retelling::note_trimmed(const LogRecord& record, std::map<FileId, wire::T
   ASSIGN_OR_RETURN(IndexRecord decoded, decode_index_record(record));
   if (auto* version = std::get_if<VersionRow>(&decoded.row)) {
     ASSIGN_OR_RETURN(auto row, core_.index().version(version->file, version->version));
-    const bool taken = !row || (row->lsn == record.lsn && row->trimmed && !version->trimmed);
+    const bool gone = !row || row->lsn > record.lsn;  // Or it came again, in a later record.
+    const bool taken = gone || (row->lsn == record.lsn && row->trimmed && !version->trimmed);
     if (!taken) return {};
     auto& trim = (*missing)[version->file];
     trim.set_file_id(number(version->file));
     auto* trimmed = trim.add_versions();
     *trimmed->mutable_version() = to_wire(version->version);
     trimmed->set_lsn(number(record.lsn));
-    trimmed->set_gone(!row);
+    trimmed->set_gone(gone);
   } else if (auto* chunk = std::get_if<ChunkRow>(&decoded.row)) {
     ASSIGN_OR_RETURN(auto row, core_.index().chunk(chunk->file, chunk->hash));
     if (row) return {};
