@@ -126,6 +126,19 @@ kill -TERM "$login"
 exec 9>&-
 wait $terminal
 
+# ---- The first password is asked for before anything else has begun.
+rm screen tty
+env -u UNDERSTUDY_PASSWORD --default-signal=INT script -qfec "trap : INT; tty >tty; $bin/understudy --data $cluster --user carol VIEW; echo status \$?; exec cat" screen <input >/dev/null 2>&1 &
+terminal=$!
+exec 9>input
+check 'the first password is not shown' eval 'until_true 20 shown "Password of carol" && has_mode -echo'
+printf '\003' >&9
+check '^C there ends the program' until_true 20 shown 'status 130'
+check 'and leaves the echo on' has_mode echo
+kill -TERM "$(pgrep -P $terminal)"
+exec 9>&-
+wait $terminal
+
 # ---- A server that still waits to join, or whose disk is full, has written no pid.
 unnoted=$(pid_of nm1)
 mv "$cluster/nm1/pid" "$folder/pid"

@@ -3,34 +3,27 @@
 #pragma once
 
 #include <termios.h>
-#include <unistd.h>
+
+#include <vector>
 
 namespace understudy::client {
 
 class TerminalModes {
  public:
-  TerminalModes() : known_(tcgetattr(0, &found_) == 0) {}
+  TerminalModes();
   TerminalModes(const TerminalModes&) = delete;
   TerminalModes& operator=(const TerminalModes&) = delete;
-  ~TerminalModes() {
-    // A job in the background would be stopped for it.
-    if (const pid_t owner = tcgetpgrp(0); owner > 0 && owner != getpgrp()) return;
-    if (known_) tcsetattr(0, hidden_ ? TCSAFLUSH : TCSANOW, &found_);
-  }
+  ~TerminalModes();
 
   // Whole lines, without echo. What is typed before or left unread after is dropped: it may be a secret.
-  void hide_lines() {
-    termios quiet = found_;
-    quiet.c_lflag &= ~static_cast<tcflag_t>(ECHO);
-    quiet.c_lflag |= ICANON | ISIG;
-    quiet.c_iflag |= ICRNL;
-    hidden_ = known_ && tcsetattr(0, TCSAFLUSH, &quiet) == 0;
-  }
+  // The modes are put back too if a signal that nobody handles ends the process. One at a time.
+  void hide_lines();
 
  private:
   termios found_{};
   const bool known_;
   bool hidden_ = false;
+  std::vector<int> guarded_signals_;
 };
 
 }  // namespace understudy::client
