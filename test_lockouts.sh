@@ -93,4 +93,7 @@ for half in "${halves[@]}"; do start_ss "$half" --join-token "$folder/for-$half"
 check 'with their own both come' until_true 30 eval 'both_in_sync || { understudy PROMOTE ss1 --force; false; }'
 check 'with the file' [ "$(understudy READ /one)" = one ]
 refused 'such a token serves once' 1 '^error: UNAUTHENTICATED: ss1 has a key already' "$ss" --name ss1 --data "$folder/e1" --nm "$at" --join-token "$folder/for-ss1"
+token=$(understudy JOINTOKEN)
+check 'a token can be revoked by its text' understudy REVOKETOKEN "$token"
+check 'the audit trail has its id' until_true 10 grep -q "REVOKE_TOKEN .*token_id=$(cut -d: -f3 <<<"$token"): done" "$cluster/nm1/audit"
 finish

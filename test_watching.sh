@@ -43,6 +43,7 @@ check "a file is stored" understudy PUT README.md /readme
 check "the name node is alive" answers nm1 /health 200
 check "and ready" until_true 30 answers nm1 /ready 200
 check "its requests are counted" above_zero nm1 'requests_total{operation="locate",result="done"}'
+check "its audit trail has lost nothing" metric_is nm1 audit_failures_total 0
 check "both halves are up" metric_is nm1 'member_up{pair="ss1",server="ss1"}' 1
 check "and so is the name node" metric_is nm1 'name_node_up{name_node="nm1"}' 1
 

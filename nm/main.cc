@@ -220,6 +220,7 @@ Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Statu
     pages.set_sources({[&](MetricsPage* page) {
                          write_process_metrics(kProgram, page);
                          requests.write(page);
+                         if (audit) audit->write_metrics(page);
                          node.write_metrics(page);
                          write_certificate_metrics(credentials, page);
                        },

@@ -376,6 +376,7 @@ Status NameNode::admit(Session* session, Asker who) {
   if (who == Asker::kLeaver && sessions_->check_not_ended(session->leaver())) return {};
   if (session->caller.user.empty() && session->token_refused) return std::unexpected(*session->token_refused);
   RETURN_IF_ERROR(sessions_->check(&session->caller));
+  session->peer->set_caller(session->caller.user);
   if (who == Asker::kUser || who == Asker::kNames || catalogue_->is_administrator(session->caller.user)) return {};
   return fail(Code::kDenied, session->caller.user + " may not do that; an administrator may");
 }

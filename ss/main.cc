@@ -99,6 +99,7 @@ Task<void> run_server(UvRuntime* runtime, const Arguments* arguments, Status* en
     pages.set_sources({[&](MetricsPage* page) {
                          write_process_metrics(kProgram, page);
                          requests.write(page);
+                         if (audit) audit->write_metrics(page);
                          server.write_metrics(page);
                          write_certificate_metrics(credentials, page);
                        },

@@ -9,6 +9,7 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <sstream>
 
 #include "common/base/log.h"
@@ -17,8 +18,11 @@
 #include "common/uv/uv_runtime.h"
 #include "common/wire/call.h"
 #include "common/wire/identity.pb.h"
+#include "common/wire/name_nodes.pb.h"
 #include "common/wire/read_files.h"
+#include "common/wire/request_metrics.h"
 #include "common/wire/trees.pb.h"
+#include "common/wire/trust.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "tests/co_assert.h"
 
@@ -33,11 +37,18 @@ using ::testing::Not;
 class Lines final : public LineSink {
  public:
   void line(std::string_view text) override { waiting_ += std::string(text) + "\n"; }
-  void flush() override { text += std::exchange(waiting_, ""); }
+  void flush() override {
+    failures_ += is_full;
+    text += is_full ? "" : waiting_;
+    waiting_.clear();
+  }
+  uint64_t failures() const override { return failures_; }
   std::string text;
+  bool is_full = false;
 
  private:
   std::string waiting_;
+  uint64_t failures_ = 0;
 };
 
 // Takes every PUT, refuses everything else behind a LOGIN.
@@ -80,9 +91,10 @@ class Server final : public PeerHandler {
   }
 };
 
-Task<void> ask(Env* env, Lines* lines, bool json) {
-  Audit audit(*env, lines, json);
-  Server server;
+// Once the two ends have greeted each other.
+using Dialogue = std::function<Task<void>(Peer* client)>;
+
+Task<void> talk(Env* env, PeerHandler* server, RequestObserver* observer, Dialogue dialogue) {
   auto listener = env->net.listen("127.0.0.1:0");
   CO_ASSERT_OK(listener);
   auto accepting = (*listener)->accept();
@@ -90,34 +102,40 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
   auto far = co_await accepting;
   CO_ASSERT_OK(near);
   CO_ASSERT_OK(far);
-  Peer at_server(*env, *std::move(far), &server, {.observer = &audit});
+  Peer at_server(*env, *std::move(far), server, {.observer = observer});
   Peer at_client(*env, *std::move(near), nullptr);
   TaskGroup reading(env->executor);
   reading.spawn(at_server.run());
   reading.spawn(at_client.run());
-
   wire::HelloRequest hello;
   hello.set_token("hunter2");
   (void)co_await at_client.call(wire::HELLO, hello.SerializeAsString(), {}, 5s);
+  co_await dialogue(&at_client);
+  at_client.close();
+  co_await reading.join();
+  co_await at_server.join_handlers();
+}
+
+Task<void> ask(Peer* client) {
   wire::LoginRequest login;
   login.set_user("guessed");
-  (void)co_await at_client.call(wire::LOGIN, login.SerializeAsString(), {}, 5s);
+  (void)co_await client->call(wire::LOGIN, login.SerializeAsString(), {}, 5s);
   login.set_user("ann");
   login.set_password("hunter2");
   login.set_token("hunter2");
-  (void)co_await at_client.call(wire::LOGIN, login.SerializeAsString(), {}, 5s);
+  (void)co_await client->call(wire::LOGIN, login.SerializeAsString(), {}, 5s);
   wire::PutRequest put;
   put.set_file_id(77);
   put.set_capability("hunter2");
   put.mutable_name()->set_name("report.txt");
   put.mutable_request()->set_client(0xabc);
   put.mutable_request()->set_sequence(4);
-  (void)co_await at_client.call(wire::PUT, put.SerializeAsString(), "the content", 5s);
+  (void)co_await client->call(wire::PUT, put.SerializeAsString(), "the content", 5s);
   wire::LocateRequest locate;
   locate.set_path("/a b\x1b[2J");
   locate.set_right(wire::RIGHT_WRITE);
-  (void)co_await at_client.call(wire::LOCATE, locate.SerializeAsString(), {}, 5s);
-  (void)co_await at_client.call(wire::LOCATE, "\xff\xff", {}, 5s);
+  (void)co_await client->call(wire::LOCATE, locate.SerializeAsString(), {}, 5s);
+  (void)co_await client->call(wire::LOCATE, "\xff\xff", {}, 5s);
   wire::PutFilesRequest many;
   for (uint64_t file : {78, 79}) {
     *many.add_files()->mutable_put() = put;
@@ -127,7 +145,7 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
   many.set_hash_key("hunter2");
   many.mutable_files(1)->set_kept(4);
   many.mutable_files(1)->set_kept_hash("hunter2");
-  (void)co_await at_client.call(wire::PUT_FILES, many.SerializeAsString(), "fivess", 5s);
+  (void)co_await client->call(wire::PUT_FILES, many.SerializeAsString(), "fivess", 5s);
   wire::ReadFilesRequest reads;
   std::string before;
   for (const char* name : {"d/one", "d/other"}) {
@@ -137,21 +155,18 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
     read.mutable_in_folder()->set_name(name);
     add_read(&reads, &before, read);
   }
-  (void)co_await at_client.call(wire::READ_FILES, reads.SerializeAsString(), {}, 5s);
+  (void)co_await client->call(wire::READ_FILES, reads.SerializeAsString(), {}, 5s);
   wire::LocateFilesRequest paths;
   paths.add_paths("/one");
   paths.add_paths("/a b");
-  (void)co_await at_client.call(wire::LOCATE_FILES, paths.SerializeAsString(), {}, 5s);
-  (void)co_await at_client.call(wire::LOCATE, {}, {}, 5s);
+  (void)co_await client->call(wire::LOCATE_FILES, paths.SerializeAsString(), {}, 5s);
+  (void)co_await client->call(wire::LOCATE, {}, {}, 5s);
   wire::SetGroupRequest group;
   group.set_group("staff");
   for (const char* user : {"ann", "ben"}) group.add_add(user);
-  (void)co_await at_client.call(wire::SET_GROUP, group.SerializeAsString(), {}, 5s);
-  (void)co_await at_client.call(9999, "x", {}, 5s);
-  (void)co_await at_client.call(wire::HEARTBEAT, {}, {}, 5s);
-  at_client.close();
-  co_await reading.join();
-  co_await at_server.join_handlers();
+  (void)co_await client->call(wire::SET_GROUP, group.SerializeAsString(), {}, 5s);
+  (void)co_await client->call(9999, "x", {}, 5s);
+  (void)co_await client->call(wire::HEARTBEAT, {}, {}, 5s);
 }
 
 // Answers nothing.
@@ -168,6 +183,74 @@ class Silent final : public PeerHandler {
  private:
   Promise<Unit> never_;
 };
+
+// A PUT is bob's and waits for a READ, which is eve's.
+class TwoUsers final : public PeerHandler {
+ public:
+  explicit TwoUsers(Env* env) : was_read_(env->executor) {}
+  Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes, Bytes) override {
+    if (type == wire::HELLO) co_return Reply{};
+    peer->set_caller(type == wire::PUT ? "bob" : "eve");
+    if (type == wire::READ) was_read_.try_set(Unit{});
+    if (type != wire::PUT) co_return Reply{};
+    auto was_read = was_read_.future();
+    co_await was_read;
+    co_return Reply{};
+  }
+
+ private:
+  Promise<Unit> was_read_;
+};
+
+Task<void> put_beside_read(Peer* client) {
+  auto put = client->call(wire::PUT, {}, {}, 5s);
+  (void)co_await client->call(wire::READ, {}, {}, 5s);
+  (void)co_await put;
+}
+
+TEST(Audit, a_request_is_not_put_down_to_whoever_asked_last) {
+  UvRuntime runtime;
+  Lines lines;
+  Audit audit(runtime.env(), &lines, false);
+  TwoUsers server(&runtime.env());
+  runtime.run(talk(&runtime.env(), &server, &audit, put_beside_read));
+  EXPECT_THAT(lines.text, HasSubstr(" user=bob,eve PUT: done"));
+  EXPECT_THAT(lines.text, HasSubstr(" user=eve READ: done"));
+}
+
+Task<void> ask_while_full(Lines* lines, Peer* client) {
+  for (const bool is_full : {false, true, true, false, false}) {
+    lines->is_full = is_full;
+    (void)co_await client->call(wire::PUT, {}, {}, 5s);
+  }
+}
+
+TEST(Audit, a_gap_is_marked_once_and_counted) {
+  UvRuntime runtime;
+  Lines lines;
+  Audit audit(runtime.env(), &lines, false);
+  Server server;
+  runtime.run(talk(&runtime.env(), &server, &audit, std::bind_front(ask_while_full, &lines)));
+  EXPECT_THAT(lines.text, testing::MatchesRegex("[^\n]* HELLO[^\n]*\n[^\n]* PUT[^\n]*\n"
+                                                "20[^ ]*Z - user=- LINES_LOST since=20[^ ]*Z: done in 0 us\n"
+                                                "([^\n]* PUT[^\n]*\n){2}"));
+  MetricsPage page;
+  audit.write_metrics(&page);
+  EXPECT_THAT(page.text(), HasSubstr("\nunderstudy_audit_failures_total 2\n"));
+}
+
+Task<void> put_two(Peer* client) { (void)co_await client->call(wire::PUT_FILES, {}, {}, 5s); }
+
+TEST(RequestMetrics, what_is_refused_in_a_batch_is_counted) {
+  UvRuntime runtime;
+  RequestMetrics metrics(nullptr);
+  Server server;
+  runtime.run(talk(&runtime.env(), &server, &metrics, put_two));
+  MetricsPage page;
+  metrics.write(&page);
+  EXPECT_THAT(page.text(), HasSubstr(R"(batch_items_total{operation="put_files",result="done"} 1)"));
+  EXPECT_THAT(page.text(), HasSubstr(R"(batch_items_total{operation="put_files",result="locked"} 1)"));
+}
 
 Task<void> ask_and_stop(Env* env, Lines* lines) {
   Audit audit(*env, lines, false);
@@ -201,7 +284,9 @@ TEST(Audit, what_is_never_answered_is_told_too) {
 std::string trail(bool json) {
   UvRuntime runtime;
   Lines lines;
-  runtime.run(ask(&runtime.env(), &lines, json));
+  Audit audit(runtime.env(), &lines, json);
+  Server server;
+  runtime.run(talk(&runtime.env(), &server, &audit, ask));
   return lines.text;
 }
 
@@ -254,6 +339,7 @@ TEST(Audit, no_line_is_glued_to_one_that_a_full_disk_has_torn) {
   for (const char* line : {"two", "three"}) write(line);
   std::ostringstream text;
   text << std::ifstream(path).rdbuf();
+  EXPECT_GE(trail->failures(), 2u);
   EXPECT_EQ(text.str(), "torn before the start\none\nhalf\ntwo\nthree\n");
   std::remove(path.c_str());
 }
@@ -340,6 +426,45 @@ TEST(Audit, shows_what_the_server_reads_however_it_is_written) {
   wire::StatFilesRequest packed;
   for (uint64_t file : {1, 300, 70'000}) packed.add_file_ids(file);
   EXPECT_EQ(audit.describe(wire::STAT_FILES, packed.SerializeAsString()), " file_ids=3");
+}
+
+TEST(Audit, nothing_is_hidden_behind_what_is_long) {
+  UvRuntime runtime;
+  Lines lines;
+  Audit audit(runtime.env(), &lines, false);
+  wire::MoveRequest move;
+  move.set_from(std::string(8000, '/') + "secret");
+  move.set_to("/public");
+  EXPECT_THAT(audit.describe(wire::MOVE, move.SerializeAsString()), testing::EndsWith("/secret to=/public"));
+  wire::SetGroupRequest group;
+  group.set_group("staff");
+  for (int i = 0; i < 200'000; ++i) group.add_add("ann");
+  group.add_add("eve");
+  EXPECT_EQ(audit.describe(wire::SET_GROUP, group.SerializeAsString()), " group=staff add=200001 added=ann added=eve");
+}
+
+TEST(Audit, says_what_was_acted_on) {
+  UvRuntime runtime;
+  Lines lines;
+  Audit audit(runtime.env(), &lines, false);
+  wire::ChangeNameNodesRequest members;
+  members.set_remove("nm2");
+  EXPECT_EQ(audit.describe(wire::CHANGE_NAME_NODES, members.SerializeAsString()), " remove=nm2");
+  wire::CreateLinkRequest link;
+  link.set_target("../a");
+  EXPECT_EQ(audit.describe(wire::CREATE_LINK, link.SerializeAsString()), " target=../a");
+  wire::SetModeRequest mode;
+  mode.set_mode(0755);
+  EXPECT_EQ(audit.describe(wire::SET_MODE, mode.SerializeAsString()), " mode=755");
+  wire::ListFoldersRequest list;
+  list.add_folders()->set_path("/a");
+  list.add_folders()->set_folder_id(7);
+  EXPECT_EQ(audit.describe(wire::LIST_FOLDERS, list.SerializeAsString()), " folders=2 path=/a folder_id=7");
+  wire::RevokeTokenRequest revoke;
+  revoke.set_id("5f");
+  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), " token_id=5f");
+  revoke.set_id("understudy-join:1:5f:hunter2");
+  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), "");
 }
 
 // A new message whose name does not follow its type's would be audited without its fields.

@@ -3,7 +3,6 @@
 #include "common/base/coding.h"
 #include "common/base/path.h"
 #include "common/wire/read_files.h"
-#include "common/wire/shown_fields.h"
 #include "ss/core/name_horizon.h"
 #include "ss/index/index_db.h"
 #include "tests/storage_server_fixture.h"
@@ -257,7 +256,7 @@ TEST_F(ReadsByNameTest, NoPathIsTakenThatTheAuditTrailWouldCut) {
   const std::string name(kNameSizeMax, 'n');
   std::string way;
   uint64_t folder = kFolder;
-  for (uint64_t next = 20; way.size() < kShownBytesMax; folder = next++) {
+  for (uint64_t next = 20; way.size() < kPathByNameBytesMax; folder = next++) {
     tell_name(kFile, "f", 2 * next, folder);
     EXPECT_EQ(read_named(way + "f"), "one of 5");
     tell_name(next, name, 2 * next + 1, folder, wire::KIND_FOLDER);

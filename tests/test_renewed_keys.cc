@@ -10,9 +10,8 @@ namespace {
 
 struct SideHeartbeats : RequestObserver {
   std::string describe(uint16_t, BytesView) override { return {}; }
-  void answered(const Peer&, uint16_t type, const std::string&, size_t, const Result<Reply>& result,
-                Duration) override {
-    if (type == wire::SIDE_HEARTBEAT) ++(result ? taken : refused);
+  void answered(const Peer&, const HeardRequest& request, const Result<Reply>& result) override {
+    if (request.type == wire::SIDE_HEARTBEAT) ++(result ? taken : refused);
   }
   int taken = 0, refused = 0;
 };

@@ -2,6 +2,7 @@
 #include "client/commands/commands.h"
 #include "common/base/amounts.h"
 #include "common/tls/certificates.h"
+#include "common/tls/join_token.h"
 #include "common/wire/trust.pb.h"
 
 namespace understudy::client {
@@ -68,6 +69,10 @@ Task<Status> run_revoke_token(Shell* shell, Command command) {
   wire::RevokeTokenRequest request;
   *request.mutable_request() = shell->session.next_request();
   if (!all) request.set_id(command.arguments[0]);
+  if (request.id().contains(':')) {  // The token itself: its secret is to stand in no log.
+    CO_ASSIGN_OR_RETURN(const JoinToken token, parse_join_token(request.id()));
+    request.set_id(token.id);
+  }
   auto asking = shell->session.ask<wire::Done>(wire::REVOKE_TOKEN, request.SerializeAsString());
   CO_RETURN_IF_ERROR(co_await asking);
   shell->out.done(all ? "no join token holds any more; the name node wrote a new one into its data folder"

@@ -7,7 +7,7 @@
 
 #include "client/session/awake.h"
 #include "common/wire/identity.pb.h"
-#include "common/wire/shown_fields.h"
+#include "common/wire/read_files.h"
 
 namespace understudy::client {
 namespace {
@@ -124,7 +124,7 @@ const KnownFolders::Folder* KnownFolders::tree_around(const Folders& trees, std:
                                                       Instant now) {
   for (std::string_view top = path; !trees.empty() && top.contains('/');) {
     top = folder_in(top);
-    if (path.size() - top.size() - 1 > kShownBytesMax) break;
+    if (path.size() - top.size() - 1 > kPathByNameBytesMax) break;
     if (auto known = trees.find(top); known != trees.end() && now < known->second.until)
       return &known->second;
   }

@@ -46,6 +46,8 @@ class LineSink {
   virtual void flush() = 0;
   // As log_open_anew().
   virtual void open_anew() {}
+  // How often lines were lost.
+  virtual uint64_t failures() const { return 0; }
 };
 // Lines into a file that begins anew when it is full: FILE, then FILE.1, … up to files_max older ones.
 // A full disk ends nobody: lines are lost then. INVALID: the file cannot be opened.

@@ -190,7 +190,10 @@ class RotatedFile final : public LineSink {
         is_torn_(is_torn),
         logger_(std::make_shared<spdlog::logger>("lines", file_.sink())),
         gathered_max_(std::min<uint64_t>(bytes_max / 64, 32 << 10)) {
-    logger_->set_error_handler([this](const std::string&) { may_be_torn_ = true; });
+    logger_->set_error_handler([this](const std::string&) {
+      may_be_torn_ = true;
+      ++failures_;
+    });
   }
   ~RotatedFile() override { pass_on(); }
   void line(std::string_view text) override {
@@ -205,6 +208,7 @@ class RotatedFile final : public LineSink {
     pass_on();
     file_.open_anew();
   }
+  uint64_t failures() const override { return failures_; }
 
  private:
   // As one message, which the logger ends.
@@ -221,6 +225,7 @@ class RotatedFile final : public LineSink {
   std::shared_ptr<spdlog::logger> logger_;
   uint64_t gathered_max_;
   std::string gathered_;
+  uint64_t failures_ = 0;
   bool may_be_torn_ = true;  // By a full disk, or before the start. The next line is not to be glued to it.
 };
 

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <optional>
 #include <ranges>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "common/wire/read_files.h"
 #include "common/wire/request_types.h"
 #include "common/wire/trees.pb.h"
+#include "common/wire/trust.pb.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy {
@@ -23,8 +25,7 @@ namespace {
 
 using google::protobuf::Message;
 
-// Longer requests are between servers: what they hold is audited where it was asked for.
-constexpr size_t kParsedBytesMax = 64 * 1024;
+constexpr size_t kListedBytesMax = 1 << 20;  // Of the users or folders that one line names.
 constexpr size_t kUsualLineBytes = 320;
 
 bool answers_with_a_version(uint16_t type) {
@@ -39,14 +40,6 @@ bool answers_with_a_version(uint16_t type) {
     case wire::EDIT_COMMIT: return true;
     default: return false;
   }
-}
-
-// Of an answer of our own.
-WireField field_of(BytesView message, int number) {
-  while (const auto field = take_field(message)) {
-    if (field->number == number) return *field;
-  }
-  return {};
 }
 
 // What came of a request, or of one of many.
@@ -64,8 +57,29 @@ void show_answer(ShownFields& shown, std::string& text, BytesView reply) {
 void show_members(std::string& text, BytesView message) {
   wire::SetGroupRequest request;
   if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
-  for (const std::string& user : request.add()) append_word(text.append(" added="), user);
-  for (const std::string& user : request.remove()) append_word(text.append(" removed="), user);
+  for (const auto& [label, users] : {std::pair(" added=", &request.add()), std::pair(" removed=", &request.remove())}) {
+    std::set<std::string_view> shown;
+    for (const std::string& user : *users) {
+      if (text.size() < kListedBytesMax && shown.insert(user).second) append_word(text.append(label), user);
+    }
+  }
+}
+
+void show_folders(std::string& text, BytesView message) {
+  wire::ListFoldersRequest request;
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  for (const auto& part : request.folders()) {
+    if (text.size() >= kListedBytesMax) return;
+    if (part.path().empty()) append_number(text.append(" folder_id="), part.folder_id());
+    else append_word(text.append(" path="), part.path());
+  }
+}
+
+void show_revoked(std::string& text, BytesView message) {
+  wire::RevokeTokenRequest request;
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  // A whole token, given by mistake, has its secret in it.
+  if (!request.id().contains(':')) append_word(text.append(" token_id="), request.id().empty() ? "all" : request.id());
 }
 
 // Storage servers know most requests by this number only.
@@ -74,10 +88,6 @@ void show_file(std::string& answer, uint64_t file) { append_number(answer.assign
 // ---- Calls for many have a line for each, as if it had been asked alone: in describe()'s text each stands behind a line
 // end, its operation first.
 constexpr char kNext = '\n';
-
-bool is_for_many(uint16_t type) {
-  return type == wire::LOCATE_FILES || type == wire::CHANGE_NAMES || type == wire::PUT_FILES || type == wire::READ_FILES;
-}
 
 template <class Request>
 bool parse_into(Request& request, BytesView message) {
@@ -202,24 +212,30 @@ Audit::~Audit() {
 std::string Audit::describe(uint16_t type, BytesView message) {
   std::string text;
   if (type == wire::RAFT) return text;
-  if (is_for_many(type)) {
+  if (batch_of(type)) {
     text = describe_many(shown_, type, message);
     return text.empty() && !message.empty() ? " (damaged)" : text;
   }
-  const Message* prototype = message.size() > kParsedBytesMax ? nullptr : request_prototype(type);
+  const Message* prototype = request_prototype(type);
   if (prototype == nullptr) return text;
   text.reserve(kUsualLineBytes / 2);
   if (!shown_.append(text, *prototype, message)) text = " (damaged)";
   if (type == wire::SET_GROUP) show_members(text, message);
+  if (type == wire::LIST_FOLDERS) show_folders(text, message);
+  if (type == wire::REVOKE_TOKEN) show_revoked(text, message);
   return text;
 }
 
-void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes, const Result<Reply>& result,
-                     Duration took) {
+void Audit::answered(const Peer& peer, const HeardRequest& request, const Result<Reply>& result) {
+  const auto& [type, body_bytes, what, caller, took] = request;
   // Servers among themselves, every second or more often: they would push all else out of the trail.
   if (type == wire::RAFT) return;
   const bool is_heartbeat = type == wire::HEARTBEAT || type == wire::SIDE_HEARTBEAT;
   if (result && (is_heartbeat || type == wire::CONTACTS || type == wire::DISK_NEWS || type == wire::NEEDED_HINTS)) return;
+  const std::string& server = peer.identity().name;
+  const std::string name = printable_whole(server.empty() ? caller : server);
+  const Who who{peer.address(), server.empty() ? "user" : "server", name};
+  if (!flush_waits_) begin_lines();
   Outcome outcome;
   if (!result) outcome.refusal = result.error();
   if (what.starts_with(kNext)) {
@@ -229,7 +245,7 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
       const std::string_view asked(one.begin(), one.end());
       const size_t end = std::min(asked.find(' '), asked.size());
       const std::string_view fields = asked.substr(std::min(end + 1, asked.size()));
-      line(peer, asked.substr(0, end), fields, i < outcomes.size() ? outcomes[i].refusal : outcome.refusal,
+      line(who, asked.substr(0, end), fields, i < outcomes.size() ? outcomes[i].refusal : outcome.refusal,
            i < outcomes.size() ? outcomes[i].answer : "", took);
       ++i;
     }
@@ -252,32 +268,39 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
   // Who has to wait for a turn is answered without an error, and is not logged in.
   if (result && type == wire::LOGIN && field_of(result->message, wire::LoginReply::kRetryAfterMsFieldNumber).value != 0)
     outcome.refusal = Error{Code::kUnavailable, std::string(field_of(result->message, wire::LoginReply::kWhyFieldNumber).bytes)};
-  line(peer, request_name(type), std::string_view(asked_).substr(asked_.empty() ? 0 : 1), outcome.refusal, outcome.answer, took);
+  line(who, request_name(type), std::string_view(asked_).substr(asked_.empty() ? 0 : 1), outcome.refusal, outcome.answer, took);
 }
 
-void Audit::line(const Peer& peer, std::string_view operation, std::string_view asked, const std::optional<Error>& refusal,
-                 std::string_view answer, Duration took) {
+void Audit::write_metrics(MetricsPage* page) const {
+  page->counter("audit_failures_total", "Writes to the audit trail that failed; their lines are lost.");
+  page->value({}, sink_->failures());
+}
+
+void Audit::set_to_time(std::string& text) {
   int64_t us = env_.clock.wall().time_since_epoch().count();
   if (const int64_t second = us / 1'000'000; second != std::exchange(second_, second)) {
     second_text_ = fmt::format("{:%Y-%m-%dT%H:%M:%S}", fmt::gmtime(static_cast<std::time_t>(second)));
   }
-  std::string& line = line_.assign(second_text_);
-  append_number(line, static_cast<uint64_t>(1'000'000 + us % 1'000'000));
-  line[second_text_.size()] = '.';  // In the place of the 1 that kept the zeros.
-  line += 'Z';
+  append_number(text.assign(second_text_), static_cast<uint64_t>(1'000'000 + us % 1'000'000));
+  text[second_text_.size()] = '.';  // In the place of the 1 that kept the zeros.
+  text += 'Z';
+}
+
+void Audit::line(const Who& who, std::string_view operation, std::string_view asked, const std::optional<Error>& refusal,
+                 std::string_view answer, Duration took) {
+  std::string& line = line_;
+  set_to_time(line);
   int64_t took_us = std::chrono::duration_cast<std::chrono::microseconds>(took).count();
-  std::string_view kind = peer.identity().name.empty() ? "user" : "server";
-  std::string who = printable(peer.identity().name.empty() ? peer.caller() : peer.identity().name);
   if (json_) {
-    line = fmt::format(R"({{"time":"{}","peer":"{}","{}":{},"operation":"{}","asked":{})", line, peer.address(), kind,
-                       json_text(who), operation, json_text(asked));
+    line = fmt::format(R"({{"time":"{}","peer":"{}","{}":{},"operation":"{}","asked":{})", line, who.address, who.kind,
+                       json_text(who.name), operation, json_text(asked));
     if (refusal) line += fmt::format(R"(,"result":"{}","message":{})", code_name(refusal->code), json_text(printable_whole(refusal->message)));
     else line += fmt::format(R"(,"result":"done","answer":{})", json_text(answer));
     line += fmt::format(R"(,"took_us":{}}})", took_us);
   } else {
     auto add = [&](const auto&... parts) { (line.append(parts), ...); };
-    add(" ", peer.address(), " ", kind, "=");
-    append_word(line, who.empty() ? "-" : who);
+    add(" ", who.address, " ", who.kind, "=");
+    append_word(line, who.name.empty() ? "-" : who.name);
     add(" ", operation);
     if (!asked.empty()) add(" ", asked);
     if (refusal) {
@@ -289,7 +312,12 @@ void Audit::line(const Peer& peer, std::string_view operation, std::string_view 
     add(" in ", std::to_string(took_us), " us");
   }
   sink_->line(line);
-  if (flush_waits_) return;
+}
+
+// Those that are flushed together.
+void Audit::begin_lines() {
+  if (has_gap_) line({"-", "user", ""}, "LINES_LOST", "since=" + unsure_since_, std::nullopt, "", {});
+  else set_to_time(unsure_since_);
   flush_waits_ = true;
   flushing_.spawn(flush_soon());
 }
@@ -298,6 +326,9 @@ Task<void> Audit::flush_soon() {
   co_await yield_now(env_);
   flush_waits_ = false;
   sink_->flush();
+  const bool failed = std::exchange(failures_, sink_->failures()) != sink_->failures();
+  if (failed && !has_gap_) log_warning("the audit trail cannot be written, and its lines are lost; see that its disk has room");
+  has_gap_ = failed;
 }
 
 }  // namespace understudy

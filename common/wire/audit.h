@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "common/base/log.h"
+#include "common/base/metrics.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "common/wire/peer.h"
@@ -25,10 +26,15 @@ class Audit final : public RequestObserver {
   ~Audit() override;
 
   std::string describe(uint16_t type, BytesView message) override;
-  void answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes, const Result<Reply>& result,
-                Duration took) override;
+  void answered(const Peer& peer, const HeardRequest& request, const Result<Reply>& result) override;
+
+  void write_metrics(MetricsPage* page) const;
 
  private:
+  struct Who {
+    std::string_view address, kind, name;
+  };
+
   Env& env_;
   LineSink* sink_;
   bool json_;
@@ -38,8 +44,13 @@ class Audit final : public RequestObserver {
   std::string second_text_;  // as lines have it.
   ShownFields shown_;
   std::string asked_, line_;  // Kept for their memory.
+  uint64_t failures_ = 0;     // Of the sink, at the last flush.
+  std::string unsure_since_;  // The time of the first line that is not known to be written.
+  bool has_gap_ = false;      // Lines are lost, and the trail does not say so yet.
+  void begin_lines();
   Task<void> flush_soon();
-  void line(const Peer& peer, std::string_view operation, std::string_view asked, const std::optional<Error>& refusal,
+  void set_to_time(std::string& text);
+  void line(const Who& who, std::string_view operation, std::string_view asked, const std::optional<Error>& refusal,
             std::string_view answer, Duration took);
 };
 

@@ -44,6 +44,13 @@ std::optional<WireField> take_field(BytesView& message) {
   return field;
 }
 
+WireField field_of(BytesView message, int number) {
+  while (const auto field = take_field(message)) {
+    if (field->number == number) return *field;
+  }
+  return {};
+}
+
 void append_varint(Bytes& message, uint64_t value) {
   uint8_t bytes[10];
   const uint8_t* end = CodedOutputStream::WriteVarint64ToArray(value, bytes);

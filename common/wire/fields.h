@@ -20,6 +20,9 @@ struct WireField {
 // Takes it off the front. Nothing: `message` is empty, or damaged there.
 std::optional<WireField> take_field(BytesView& message);
 
+// The first of that number, in a message of our own; an empty one if there is none.
+WireField field_of(BytesView message, int number);
+
 void append_varint(Bytes& message, uint64_t value);
 // So many bytes of that field are to follow.
 void begin_field(Bytes& message, int number, size_t size);

@@ -395,20 +395,21 @@ Task<Result<Reply>> Peer::handle(uint16_t type, Bytes message, Bytes body) {
   // What was begun and is never answered, because the server stops, is heard of too.
   struct Heard {
     Heard(Peer* peer, uint16_t type, const Bytes& message, size_t body_bytes)
-        : peer(peer), type(type), body_bytes(body_bytes), what(peer->options_.observer->describe(type, message)),
-          begun(peer->env_.clock.now()) {}
+        : peer(peer), request{.type = type, .body_bytes = body_bytes, .what = peer->options_.observer->describe(type, message), .caller = {}},
+          mark(peer->callers_.mark()), begun(peer->env_.clock.now()) {}
     Heard(const Heard&) = delete;
     ~Heard() {
       if (!told) tell(fail(Code::kUnavailable, "cut short; the outcome is not known"));
     }
     void tell(const Result<Reply>& reply) {
       told = true;
-      peer->options_.observer->answered(*peer, type, what, body_bytes, reply, peer->env_.clock.now() - begun);
+      request.caller = peer->callers_.since(mark);
+      request.took = peer->env_.clock.now() - begun;
+      peer->options_.observer->answered(*peer, request, reply);
     }
     Peer* peer;
-    uint16_t type;
-    size_t body_bytes;
-    std::string what;
+    HeardRequest request;
+    Callers::Mark mark;
     Instant begun;
     bool told = false;
   };

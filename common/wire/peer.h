@@ -22,6 +22,7 @@
 #include "common/env/task.h"
 #include "common/wire/answer_flow.h"
 #include "common/wire/busy_line.h"
+#include "common/wire/callers.h"
 #include "common/wire/frame.h"
 
 namespace understudy {
@@ -45,14 +46,21 @@ class PeerHandler {
   virtual void closed(Peer* peer) {}
 };
 
+struct HeardRequest {
+  uint16_t type = 0;
+  size_t body_bytes = 0;
+  std::string what;    // As describe() had it.
+  std::string caller;  // As in Callers::since().
+  Duration took{};
+};
+
 // Hears of every request that was answered, the refused ones too (common/wire/audit.h).
 class RequestObserver {
  public:
   virtual ~RequestObserver() = default;
   // In words, before the message is handed on.
   virtual std::string describe(uint16_t type, BytesView message) = 0;
-  virtual void answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes, const Result<Reply>& result,
-                        Duration took) = 0;
+  virtual void answered(const Peer& peer, const HeardRequest& request, const Result<Reply>& result) = 0;
   // Where calls of that type to the other end are counted; nullptr: nowhere.
   virtual Attempts* calls(uint16_t type) { return nullptr; }
 };
@@ -123,9 +131,8 @@ class Peer {
   const AnswerFlow& flow() const { return flow_; }
   // Who the other end has proven to be.
   const PeerIdentity& identity() const { return connection_->identity(); }
-  // The user who asks, as the handler found out; empty: not known.
-  const std::string& caller() const { return caller_; }
-  void set_caller(std::string user) { caller_ = std::move(user); }
+  // The user who asks, each time that the handler finds it out.
+  void set_caller(std::string_view user) { callers_.name(user); }
   // Is not counted any more.
   void leave_crowd();
   const PeerCrowd* crowd() const { return options_.crowd; }
@@ -177,7 +184,7 @@ class Peer {
   PeerHandler* handler_;
   PeerOptions options_;
   Address address_;
-  std::string caller_;
+  Callers callers_;
   FrameDecoder decoder_;
   FrameWriter outgoing_;
   bool writing_ = false;

@@ -8,6 +8,9 @@
 
 namespace understudy {
 
+// Of the path below a folder by which a file is read.
+inline constexpr size_t kPathByNameBytesMax = 2048;
+
 // Of one request. The bytes that it asks for are one chunk at most.
 inline constexpr int kFilesReadAtOnceMax = 256;
 inline constexpr size_t kNamesReadAtOnceBytesMax = 64 << 10;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/letters.h"
+#include "common/wire/fields.h"
 #include "common/wire/request_types.h"
 
 namespace understudy {
@@ -15,15 +16,22 @@ RequestMetrics::Operation& RequestMetrics::operation(uint16_t type) {
   return *slot;
 }
 
-void RequestMetrics::answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes,
-                              const Result<Reply>& result, Duration took) {
-  Operation& counts = operation(type);
-  counts.took.add(took);
-  const size_t at = result ? 0 : static_cast<size_t>(result.error().code);
-  ++counts.results[std::min(at, kResultsMax - 1)];
-  counts.bytes_in += body_bytes;
+void RequestMetrics::count(Results* results, uint64_t code) {
+  ++(*results)[std::min<uint64_t>(code, kResultsMax - 1)];
+}
+
+void RequestMetrics::answered(const Peer& peer, const HeardRequest& request, const Result<Reply>& result) {
+  Operation& counts = operation(request.type);
+  counts.took.add(request.took);
+  count(&counts.results, result ? 0 : static_cast<uint64_t>(result.error().code));
+  counts.bytes_in += request.body_bytes;
   if (result) counts.bytes_out += result->body.size();
-  if (next_) next_->answered(peer, type, what, body_bytes, result, took);
+  if (const auto batch = batch_of(request.type); batch && result) {
+    for (BytesView rest = result->message; const auto item = take_field(rest);) {
+      if (item->number == batch->items) count(&counts.items, field_of(item->bytes, batch->code).value);
+    }
+  }
+  if (next_) next_->answered(peer, request, result);
 }
 
 void RequestMetrics::write(MetricsPage* page) const {
@@ -34,14 +42,18 @@ void RequestMetrics::write(MetricsPage* page) const {
            *operations_[type]);
     }
   };
-  page->counter("requests_total", "Requests answered, by operation and result.");
-  each([page](const std::string& name, const Operation& operation) {
+  auto by_result = [page](const std::string& name, const Results& results) {
     for (size_t result = 0; result < kResultsMax; ++result) {
-      if (operation.results[result] == 0) continue;
+      if (results[result] == 0) continue;
       const std::string word = result == 0 ? "done" : small_letters(code_name(static_cast<Code>(result)));
-      page->value({{"operation", name}, {"result", word}}, operation.results[result]);
+      page->value({{"operation", name}, {"result", word}}, results[result]);
     }
-  });
+  };
+  page->counter("requests_total", "Requests answered, by operation and result.");
+  each([&](const std::string& name, const Operation& operation) { by_result(name, operation.results); });
+  page->counter("batch_items_total",
+                "The single files and names of the batches that were done, by operation and result.");
+  each([&](const std::string& name, const Operation& operation) { by_result(name, operation.items); });
   page->histogram("request_duration_seconds", "From a request's arrival to its answer.");
   each([page](const std::string& name, const Operation& operation) {
     if (operation.took.count() > 0) page->value({{"operation", name}}, operation.took);

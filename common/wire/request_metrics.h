@@ -19,8 +19,7 @@ class RequestMetrics final : public RequestObserver {
   std::string describe(uint16_t type, BytesView message) override {
     return next_ ? next_->describe(type, message) : std::string();
   }
-  void answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes,
-                const Result<Reply>& result, Duration took) override;
+  void answered(const Peer& peer, const HeardRequest& request, const Result<Reply>& result) override;
   Attempts* calls(uint16_t type) override { return &operation(type).calls; }
 
   void write(MetricsPage* page) const;
@@ -28,14 +27,17 @@ class RequestMetrics final : public RequestObserver {
  private:
   static constexpr size_t kTypesMax = 256;   // All others are counted as one: strangers invent numbers.
   static constexpr size_t kResultsMax = 18;  // Done, and every Code.
+  using Results = std::array<uint64_t, kResultsMax>;
   struct Operation {
     Histogram took;
-    std::array<uint64_t, kResultsMax> results{};
+    Results results{};
+    Results items{};  // Of a call for many.
     uint64_t bytes_in = 0;
     uint64_t bytes_out = 0;
     Attempts calls;  // To others.
   };
   Operation& operation(uint16_t type);
+  static void count(Results* results, uint64_t code);
 
   RequestObserver* next_;
   std::array<std::unique_ptr<Operation>, kTypesMax + 1> operations_;

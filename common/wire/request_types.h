@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace google::protobuf {
@@ -19,5 +20,13 @@ const google::protobuf::Message* request_prototype(uint16_t type);
 // Whether such a request carries a RequestNumber, by which its repeat takes effect once: it changes
 // something, or, as LOCATE, may do so.
 bool is_change(uint16_t type);
+
+// Where the answer to a call for many has the result of each: the numbers of two fields.
+struct BatchFields {
+  int items = 0;
+  int code = 0;  // In an item.
+};
+// Nothing: it is no such call.
+std::optional<BatchFields> batch_of(uint16_t type);
 
 }  // namespace understudy

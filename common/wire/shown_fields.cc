@@ -16,10 +16,10 @@ namespace {
 using google::protobuf::FieldDescriptor;
 
 // Texts that say what is asked for. Any other is left out, whatever is added to the messages.
-constexpr std::array<std::string_view, 19> kShownTexts = {
-    "path",  "from",          "to",         "pair",  "server",   "tag",        "user",    "name",
-    "text",  "second_holder", "durability", "owner", "store_id", "cluster_id", "address", "acting_primary",
-    "group", "give_to",       "folder"};
+constexpr std::array<std::string_view, 22> kShownTexts = {
+    "path",  "from",          "to",         "pair",   "server",   "tag",        "user",    "name",
+    "text",  "second_holder", "durability", "owner",  "store_id", "cluster_id", "address", "acting_primary",
+    "group", "give_to",       "folder",     "remove", "lead",     "token_id"};
 // What is noise: how much is asked for at once, how long to wait.
 constexpr std::array<std::string_view, 6> kHidden = {"protocol_version", "limit", "wait_ms",
                                                      "may_wait",         "after", "mode"};
@@ -83,7 +83,7 @@ uint64_t take_repeated(WireField field, BytesView& rest, bool numbers) {
 
 void append_word(std::string& text, std::string_view value) {
   std::string cut;
-  if (value.size() > kShownBytesMax) value = cut = std::string(value.substr(0, kShownBytesMax)) + "...";
+  if (value.size() > kPathSizeMax) value = cut = std::string(value.substr(0, kPathSizeMax)) + "...";
   auto divides = [](char c) { return c == ' ' || c == '"' || c == '=' || c == ':'; };
   if (!value.empty() && std::ranges::none_of(value, divides)) {
     text += printable_whole(value);
@@ -106,11 +106,16 @@ ShownFields::Form ShownFields::form_of(const FieldDescriptor& field) {
   if (field.is_repeated()) return field.is_packable() ? Form::kNumberCount : Form::kCount;
   if (field.type() == FieldDescriptor::TYPE_STRING)
     return is_among(kShownTexts, field.name()) ? Form::kText : Form::kHidden;
+  if (field.containing_type() == wire::CreateLinkRequest::descriptor() && field.name() == "target")
+    return Form::kText;
   if (field.type() == FieldDescriptor::TYPE_ENUM) return Form::kEnum;
   if (field.message_type() == wire::VersionNumber::descriptor()) return Form::kVersion;
   if (field.message_type() == wire::RequestNumber::descriptor()) return Form::kRequest;
   if (field.message_type() == wire::NameRecord::descriptor()) return Form::kName;
   if (field.message_type() == wire::InFolder::descriptor()) return Form::kInFolder;
+  const bool sets_mode = field.containing_type() == wire::SetModeRequest::descriptor() ||
+                         field.containing_type() == wire::SetAttributesRequest::descriptor();
+  if (sets_mode && field.name() == "mode") return Form::kOctal;
   if (is_among(kHidden, field.name())) return Form::kHidden;
   switch (field.type()) {
     case FieldDescriptor::TYPE_BOOL: return Form::kYes;
@@ -142,7 +147,7 @@ bool ShownFields::append_one(std::string& text, const Rule& rule, const WireFiel
   const bool of_bytes = rule.form == Form::kText || rule.form >= Form::kVersion;
   const auto of_number = rule.form == Form::kFixed ? WireField::Kind::kFixedNumber : WireField::Kind::kNumber;
   if (field.kind != (of_bytes ? WireField::Kind::kBytes : of_number)) return false;
-  const bool narrow = rule.form == Form::kEnum || rule.form == Form::kUnsigned32;
+  const bool narrow = rule.form == Form::kEnum || rule.form == Form::kUnsigned32 || rule.form == Form::kOctal;
   const uint64_t value = narrow ? static_cast<uint32_t>(field.value) : field.value;
   if (value == 0 && field.bytes.empty() && !rule.also_empty) return true;
   text += rule.label;
@@ -158,6 +163,7 @@ bool ShownFields::append_one(std::string& text, const Rule& rule, const WireFiel
       return append_name(text, field.bytes, wire::InFolder::kFolderIdFieldNumber,
                          wire::InFolder::kNameFieldNumber);
     case Form::kText: append_word(text, field.bytes); break;
+    case Form::kOctal: append_number(text, value, 8); break;
     case Form::kYes: text += "yes"; break;
     case Form::kSigned: text += std::to_string(static_cast<int64_t>(value)); break;
     case Form::kEnum:
@@ -175,7 +181,6 @@ bool ShownFields::append_one(std::string& text, const Rule& rule, const WireFiel
 
 // False unless what is shown stands as a serializer writes it: in the order of its numbers, and once.
 bool ShownFields::append_in_order(std::string& text, const std::vector<Rule>& rules, BytesView message) {
-  const size_t begin = text.size();
   for (int last = 0; !message.empty();) {
     auto field = take_field(message);
     if (!field) return false;
@@ -185,7 +190,7 @@ bool ShownFields::append_in_order(std::string& text, const std::vector<Rule>& ru
     if (rule->form == Form::kCount || rule->form == Form::kNumberCount)
       field = {.kind = WireField::Kind::kNumber,
                .value = take_repeated(*field, message, rule->form == Form::kNumberCount)};
-    if (text.size() - begin <= kShownBytesMax && !append_one(text, *rule, *field)) return false;
+    if (!append_one(text, *rule, *field)) return false;
   }
   return true;
 }

@@ -1,5 +1,5 @@
-// What the audit trail shows of a message: numbers, yes or no, and the texts of a short list of names; never
-// bytes.
+// What the audit trail shows of a message: numbers, yes or no, and the texts of a short list of names; no
+// bytes but a link's target.
 #pragma once
 
 #include <map>
@@ -15,10 +15,7 @@ class Message;
 
 namespace understudy {
 
-// Of a text. A longer path is not read by name, for the audit trail would not say which file it was.
-inline constexpr size_t kShownBytesMax = 2048;
-
-// One word: what could be taken for two is put in quotes.
+// One word: what could be taken for two is put in quotes. What is longer than a path may be is cut.
 void append_word(std::string& text, std::string_view value);
 void append_number(std::string& text, uint64_t value, int base = 10);
 
@@ -39,6 +36,7 @@ class ShownFields {
     kYes,
     kUnsigned,
     kUnsigned32,
+    kOctal,
     kSigned,
     kFixed,
     kVersion,

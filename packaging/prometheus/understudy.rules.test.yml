@@ -151,3 +151,13 @@ tests:
       - eval_time: 6m
         alertname: UnderstudyUnreachable
         exp_alerts: [{exp_labels: {severity: warning, server: ss1}, exp_annotations: {summary: 'ss1 runs, but does not answer at the address that clients are given.'}}]
+
+  - name: an audit trail loses lines for a while
+    interval: 1m
+    input_series:
+      - {series: 'understudy_audit_failures_total{instance="a"}', values: '0 0 5x30'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: UnderstudyAuditTrail
+        exp_alerts: [{exp_labels: {severity: warning, instance: a}, exp_annotations: {summary: 'The server at a cannot write its audit trail, and lines are lost.'}}]
+      - {eval_time: 20m, alertname: UnderstudyAuditTrail}

@@ -63,6 +63,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The newest version of {{ $value }} files of pair {{ $labels.pair }} was lost with a disk; EVENTS names them."
+      - alert: UnderstudyAuditTrail
+        expr: increase(understudy_audit_failures_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The server at {{ $labels.instance }} cannot write its audit trail, and lines are lost."
       - alert: UnderstudyCertificateEnds
         expr: >
           understudy_member_certificate_expiry_timestamp_seconds - time() < 5 * 24 * 3600

@@ -13,7 +13,6 @@
 #include "common/wire/patch_work.h"
 #include "common/wire/peer_crowd.h"
 #include "common/wire/read_files.h"
-#include "common/wire/shown_fields.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/replica_calls.h"
@@ -63,7 +62,7 @@ Status ClientCalls::admit(Request* request, Right wanted, Asker* asker) const {
   asker->past_from_us = shown.past_from_us();
   if constexpr (requires { request->mutable_name(); }) request->mutable_name()->Swap(shown.mutable_name());
   asker->user.swap(*shown.mutable_user());
-  if (asker->peer != nullptr && asker->peer->caller() != asker->user) asker->peer->set_caller(asker->user);
+  if (asker->peer != nullptr) asker->peer->set_caller(asker->user);
   return {};
 }
 
@@ -120,7 +119,7 @@ Task<Result<Reply>> ClientCalls::read_admitted(wire::ReadRequest request, Asker 
 ClientCalls::NamedPlace ClientCalls::place_of(const wire::InFolder& in, const Asker& asker) const {
   NamedPlace place{.folder = FileId{in.folder_id()}, .name = in.name(), .index = std::max(in.index(), asker.taken_index)};
   const size_t slash = place.name.rfind('/');
-  if (slash == std::string_view::npos || place.name.size() > kShownBytesMax) return place;
+  if (slash == std::string_view::npos || place.name.size() > kPathByNameBytesMax) return place;
   const auto below = state_->store->folder_below(place.folder, place.name.substr(0, slash));
   if (!below) return place;  // No file has a slash in its name.
   return {.folder = below->id, .name = place.name.substr(slash + 1), .index = std::max(place.index, below->meta_version)};

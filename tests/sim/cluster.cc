@@ -138,8 +138,8 @@ class Answers : public RequestObserver {
  public:
   Answers(std::string server, const Cluster::AnswerWatch* watch) : server_(std::move(server)), watch_(watch) {}
   std::string describe(uint16_t, BytesView) override { return {}; }
-  void answered(const Peer&, uint16_t type, const std::string&, size_t, const Result<Reply>& result, Duration) override {
-    if (result && *watch_) (*watch_)(server_, type, *result);
+  void answered(const Peer&, const HeardRequest& request, const Result<Reply>& result) override {
+    if (result && *watch_) (*watch_)(server_, request.type, *result);
   }
 
  private:
