@@ -1,4 +1,5 @@
 // What comes to a store with the move of a partition is its pair's by the name node's word, and only by that.
+#include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -27,8 +28,15 @@ class MovedFilesTest : public testing::Test {
     for (uint64_t move : arrived) orders.add_arrived(move);
     return target_.await(target_->follow(orders));
   }
+  Task<void> let_go(bool* ended) {
+    wire::PartitionOrders orders;
+    orders.set_index(20);
+    orders.add_left()->set_let_go(10);
+    *ended = (co_await target_->follow(orders)).has_value();
+  }
   Task<void> apply(wire::ApplyRequest request) { (void)co_await target_->apply(std::move(request)); }
 
+  const uint64_t counts_from_here_ = sim::statements_run();
   sim::SimWorld world_{5};
   StoreOnHost source_{world_, "ss1"};
   StoreOnHost target_{world_, "ss2"};
@@ -67,6 +75,36 @@ TEST_F(MovedFilesTest, WhatIsJustComingFromTheOtherHalfIsLetGoOfToo) {
   ASSERT_TRUE(target_.await(target_->follow(orders)));
   world_.run_for(std::chrono::seconds(1));
   EXPECT_EQ(target_.get(1), "NOT_FOUND");
+}
+
+TEST_F(MovedFilesTest, ASmallFileIsLetGoOfByFewStatements) {
+  for (uint64_t file = 1; file <= 1000; ++file) target_.put(file, "content");
+  const uint64_t before = sim::statements_run();
+  bool ended = false;
+  target_.spawn(let_go(&ended));
+  ASSERT_TRUE(world_.run_until([&] { return ended; }, std::chrono::minutes(1)));
+  EXPECT_LT(sim::statements_run() - before, 8500u);
+  EXPECT_EQ(target_.get(1000), "NOT_FOUND");
+}
+
+TEST_F(MovedFilesTest, ALongPastIsLetGoOfInShortTurns) {
+  for (int n = 0; n < 20'000; ++n) target_.put(1, "content");
+  uint64_t before = sim::instructions_run(), all = 0, longest = 0;
+  bool ended = false;
+  target_.spawn(let_go(&ended));
+  const auto has_ended = [&] {
+    const uint64_t turn = sim::instructions_run() - before;
+    before += turn;
+    all += turn;
+    longest = std::max(longest, turn);
+    return ended;
+  };
+  ASSERT_TRUE(world_.run_until(has_ended, std::chrono::minutes(1)));
+  EXPECT_LT(longest, all / 40);
+  EXPECT_EQ(target_.get(1), "NOT_FOUND");
+  const std::string left = target_.dump();
+  ASSERT_TRUE(target_.rebuild());
+  EXPECT_EQ(target_.dump(), left);
 }
 
 // The next move would find it there, and it would be dropped behind that one's switch.

@@ -133,6 +133,17 @@ TEST_F(PartitionCopies, BringDeletedFilesInFewRoundTrips) {
   EXPECT_LT(world_.now() - began, 2s);
 }
 
+TEST_F(PartitionCopies, BringTheLongPastOfASmallFileInFewRoundTrips) {
+  cluster_.start("nm");
+  start_pair("ss1", 1);
+  for (int n = 0; n < 1500; ++n) ASSERT_TRUE(put(std::to_string(n)));
+  start_pair("ss2", 2);
+  world_.net().set_link("nm", "ss2", {.latency_min = 100ms, .latency_max = 100ms});
+  const Instant began = world_.now();
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+  EXPECT_LT(world_.now() - began, 4s);
+}
+
 // The first attempt leaves a tombstone at the target, and by the next one the file has another.
 TEST_F(PartitionCopies, BringWhatCameBetweenTwoDeletions) {
   bool applied = false;

@@ -24,6 +24,7 @@ constexpr size_t kFilesCopiedAtOnce = 256;
 constexpr int kAttemptsToCopy = 8;  // Of files that change all the time.
 // On the line. Small versions take several times that in memory.
 constexpr uint64_t kFetchedByAll = 16 << 20;
+constexpr uint64_t kFetchedOfLongPast = 512 << 10;  // What any line bears.
 constexpr uint64_t kFetchedAtLeast = 16 << 10;
 // At most, as a storage server counts the records of its first version and its deletion.
 constexpr uint64_t kFetchedOfDeleted = 2 << 10;
@@ -300,6 +301,8 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   std::vector<Wanted> left;
   std::map<uint64_t, Wanted> came;  // If it fits: what is left of each.
   Enclosures enclosed;
+  const bool comes_short =
+      std::ranges::count(fetched.files(), wire::FetchedFile::NOT_YET, &wire::FetchedFile::outcome) > 0;
   for (size_t i = 0; i < wanted->size(); ++i) {
     Wanted file = (*wanted)[i];
     auto& got = *fetched.mutable_files(static_cast<int>(i));
@@ -335,6 +338,9 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   std::set<uint64_t> misfits;
   CO_RETURN_IF_ERROR(co_await this->apply(std::move(apply), std::move(enclosed), &misfits));
   fetch_.carried(size, slowest_, size > fetch_.bytes / 2);
+  // It seemed small, but has a long past. Versions without content count for more than they take on the line.
+  if (comes_short && slowest_ < fetch_.quick)
+    fetch_.bytes = std::max(fetch_.bytes, std::min(4 * fetch_.bytes, kFetchedOfLongPast));
   // A name that the queue has brought meanwhile went with the first copy.
   wire::ApplyRequest renamed;
   renamed.set_arriving(move_.begun);

@@ -180,6 +180,8 @@ class IndexDb {
   Result<std::vector<NameRow>> removed_names(uint64_t upto, size_t count_max);
   // All of a file, set-aside ones too, newest first by number, below `before` unless that is {}.
   Result<std::vector<VersionRow>> versions_of(FileId file, Version before, size_t count_max);
+  // The same oldest first, as a record has them that takes them away.
+  Result<std::vector<TrimRow::Trimmed>> oldest_of(FileId file, size_t count_max);
   // The newest one of the file's line below `version`: its parent, or what is left of its ancestors.
   Result<std::optional<VersionRow>> older(FileId file, Version version);
   // The same, past trimmed ones. It stops at one of every kPassedAtOnce of an epoch, so that no call takes long.
@@ -279,8 +281,9 @@ class IndexDb {
   Status apply_version(const VersionRow& row);
   Status apply_chunk(const ChunkRow& row);
   Status apply_trim(const TrimRow& trim);
-  Status forget_name(const NameRow& name);
-  Status trim_version(FileId file, const TrimRow::Trimmed& trimmed);
+  Status forget_object(const ObjectRow& known);
+  Status trim_file(const TrimRow& trim);
+  Status trim_version(const VersionRow& row, bool gone);
   Status set_dead(Lsn base, Lsn end, uint64_t bytes);
   Status add_dead(Lsn lsn, uint64_t bytes);
   Status note_staged(FileId file, Lsn from);
@@ -293,7 +296,6 @@ class IndexDb {
   Status end_arriving(BytesView still_arriving);
   Status forget_arriving(FileId file);
   Status restore_arriving();
-  Status forget_head(FileId file);
   Status forget_aside(FileId file, Version version);
   Status apply_name(const NameRow& row);
   Status apply_aside(const AsideRow& row);

@@ -105,15 +105,6 @@ Result<std::vector<FileId>> IndexDb::changed_files(uint32_t partition, Lsn from,
   return files;
 }
 
-Status IndexDb::forget_head(FileId file) {
-  ASSIGN_OR_RETURN(auto object, this->object(file));
-  if (!object || !object->head) return {};
-  count(*object, -1);
-  object->head.reset();
-  count(*object, 1);
-  return put_objects({&*object});
-}
-
 Status IndexDb::forget_aside(FileId file, Version version) {
   totals_.divergent -= std::min<uint64_t>(totals_.divergent, 1);
   if (purged_aside_ && purged_aside_->by_file.contains(file)) purged_aside_->changed.insert(file);

@@ -28,6 +28,18 @@ Result<std::vector<VersionRow>> IndexDb::versions_of(FileId file, Version before
   }
 }
 
+Result<std::vector<TrimRow::Trimmed>> IndexDb::oldest_of(FileId file, size_t count_max) {
+  std::vector<TrimRow::Trimmed> some;
+  auto find = statement("SELECT epoch, counter, lsn FROM changes WHERE file_id = ?1 ORDER BY epoch, counter");
+  find.bind(number(file));
+  while (some.size() < count_max) {
+    ASSIGN_OR_RETURN(bool found, find.step());
+    if (!found) break;
+    some.push_back({{Epoch{find.column_uint64(0)}, find.column_uint64(1)}, Lsn{find.column_uint64(2)}, true});
+  }
+  return some;
+}
+
 Result<std::optional<VersionRow>> IndexDb::older(FileId file, Version version) {
   auto find = statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.file_id = ?1 AND (c.epoch, c.counter) < (?2, ?3) "
@@ -127,13 +139,11 @@ Result<std::vector<IndexDb::Deletion>> IndexDb::deletions(Lsn after, size_t coun
   }
 }
 
-Status IndexDb::forget_name(const NameRow& name) {
-  ASSIGN_OR_RETURN(auto known, object(name.object));
-  if (!known || known->head || known->name_lsn > name.lsn) return {};
-  count(*known, -1);
-  folders_.forget(name.object);
-  RETURN_IF_ERROR(forget_arriving(name.object));
-  return statement("DELETE FROM objects WHERE id = ?1").bind(number(name.object)).run();
+Status IndexDb::forget_object(const ObjectRow& known) {
+  count(known, -1);
+  folders_.forget(known.id);
+  RETURN_IF_ERROR(forget_arriving(known.id));
+  return statement("DELETE FROM objects WHERE id = ?1").bind(number(known.id)).run();
 }
 
 Result<std::vector<NameRow>> IndexDb::removed_names(uint64_t upto, size_t count_max) {
@@ -151,10 +161,12 @@ Result<std::vector<NameRow>> IndexDb::removed_names(uint64_t upto, size_t count_
 Status IndexDb::apply_trim(const TrimRow& trim) {
   slot_of(trim.file).reset();
   for (const auto& name : trim.names) slot_of(name.object).reset();
-  // With its own name goes the last of a file that is another pair's now.
-  if (std::ranges::find(trim.names, trim.file, &NameRow::object) != trim.names.end()) RETURN_IF_ERROR(forget_head(trim.file));
-  for (const auto& trimmed : trim.versions) RETURN_IF_ERROR(trim_version(trim.file, trimmed));
-  for (const auto& name : trim.names) RETURN_IF_ERROR(forget_name(name));
+  RETURN_IF_ERROR(trim_file(trim));
+  for (const auto& name : trim.names) {
+    if (name.object == trim.file) continue;
+    ASSIGN_OR_RETURN(const auto known, object(name.object));
+    if (known && !known->head && known->name_lsn <= name.lsn) RETURN_IF_ERROR(forget_object(*known));
+  }
   // What they named may belong to nobody now.
   if (!trim.versions.empty()) {
     ASSIGN_OR_RETURN(const bool has_chunks, has_chunk(trim.file));
@@ -178,38 +190,53 @@ Result<bool> IndexDb::has_chunk(FileId file) {
   return any.bind(number(file)).step();
 }
 
-Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
-  ASSIGN_OR_RETURN(auto row, version(file, trimmed.version));
-  if (!row || row->lsn != trimmed.lsn) return {};  // It went before, and its record with it.
-  const uint64_t size = number(row->end) - number(row->lsn), bare = std::min(size, kBareRecordBytes);
-  if (!row->trimmed) {
-    if (row->checkpoint()) {
-      RETURN_IF_ERROR(statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
-                          .bind(number(file))
-                          .bind(number(row->lsn))
-                          .run());
-    } else if (!row->aside) {
-      RETURN_IF_ERROR(statement("UPDATE objects SET versions = max(versions - 1, 0) WHERE id = ?1").bind(number(file)).run());
+// The file's own row is read and written once, however many versions go.
+Status IndexDb::trim_file(const TrimRow& trim) {
+  const auto own_name = std::ranges::find(trim.names, trim.file, &NameRow::object);
+  // With its own name goes the last of a file that is another pair's now.
+  const bool leaves = own_name != trim.names.end();
+  std::optional<ObjectRow> before;
+  if (leaves || std::ranges::any_of(trim.versions, &TrimRow::Trimmed::gone)) {
+    ASSIGN_OR_RETURN(before, object(trim.file));
+  }
+  std::optional<VersionRow> head = before && !leaves ? before->head : std::nullopt;
+  uint64_t fewer = 0;
+  for (const auto& trimmed : trim.versions) {
+    ASSIGN_OR_RETURN(const auto row, version(trim.file, trimmed.version));
+    if (!row || row->lsn != trimmed.lsn) continue;  // It went before, and its record with it.
+    fewer += !row->trimmed && !row->checkpoint() && !row->aside;
+    // Only in a replay that lacks the version behind it, or the record that took its whole file.
+    if (trimmed.gone && head && head->lsn == row->lsn) {
+      ASSIGN_OR_RETURN(head, older(trim.file, row->version));
     }
-    // The content itself, or the list of its chunks.
-    RETURN_IF_ERROR(add_dead(row->lsn, size > row->size_bytes ? row->size_bytes : size - bare));
+    RETURN_IF_ERROR(trim_version(*row, trimmed.gone));
   }
-  if (!trimmed.gone) {
-    return statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row->lsn)).bind(kTrimmed).run();
+  if (before && leaves && before->name_lsn <= own_name->lsn) return forget_object(*before);
+  const auto place_of = [](const std::optional<VersionRow>& row) { return row ? row->lsn : kNoLsn; };
+  if (before && place_of(head) != place_of(before->head)) {
+    ObjectRow after = *before;
+    after.head = std::move(head);
+    count(*before, -1);
+    count(after, 1);
+    RETURN_IF_ERROR(put_objects({&after}));
   }
-  if (row->aside) RETURN_IF_ERROR(forget_aside(file, row->version));
-  // Only in a replay that lacks the version behind it, or the record that took its whole file.
-  ASSIGN_OR_RETURN(auto object, this->object(file));
-  if (object && object->head && object->head->lsn == row->lsn) {
-    count(*object, -1);
-    ASSIGN_OR_RETURN(object->head, older(file, row->version));
-    count(*object, 1);
-    RETURN_IF_ERROR(put_objects({&*object}));
+  if (fewer == 0) return {};
+  return statement("UPDATE objects SET versions = max(versions - ?2, 0) WHERE id = ?1").bind(number(trim.file)).bind(fewer).run();
+}
+
+Status IndexDb::trim_version(const VersionRow& row, bool gone) {
+  const uint64_t size = number(row.end) - number(row.lsn), bare = std::min(size, kBareRecordBytes);
+  // The content itself, or the list of its chunks.
+  const uint64_t content = row.trimmed ? 0 : size > row.size_bytes ? row.size_bytes : size - bare;
+  if (gone || !row.trimmed) RETURN_IF_ERROR(add_dead(row.lsn, content + (gone ? bare : 0)));
+  if (!row.trimmed && row.checkpoint()) {
+    RETURN_IF_ERROR(statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2").bind(number(row.file)).bind(number(row.lsn)).run());
   }
+  if (!gone) return statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row.lsn)).bind(kTrimmed).run();
+  if (row.aside) RETURN_IF_ERROR(forget_aside(row.file, row.version));
   totals_.versions -= 1;
-  RETURN_IF_ERROR(add_dead(row->lsn, bare));
-  RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row->lsn)).run());
-  return statement("DELETE FROM changes WHERE lsn = ?1").bind(number(row->lsn)).run();
+  RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row.lsn)).run());
+  return statement("DELETE FROM changes WHERE lsn = ?1").bind(number(row.lsn)).run();
 }
 
 Status IndexDb::add_dead(Lsn lsn, uint64_t bytes) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "common/base/coding.h"
@@ -14,9 +15,8 @@ namespace {
 
 // Which switch of each partition was followed: pairs of partition and version.
 constexpr std::string_view kLetGo = "let_go";
-constexpr size_t kMovedAtOnce = 64;    // Files, with their records on the way together.
-constexpr size_t kRowsOfMoved = 1000;  // Versions of one file, in a row.
-constexpr int kVersionsInTrim = 256;
+constexpr size_t kMovedAtOnce = 64;  // Files, with their records on the way together.
+constexpr size_t kVersionsInTrim = 256;
 
 std::map<uint32_t, uint64_t> read_followed(BytesView bytes) {
   std::map<uint32_t, uint64_t> followed;
@@ -156,47 +156,34 @@ Task<Status> MovedFiles::drop_files(std::vector<uint32_t> partitions, uint64_t a
 // Its oldest versions first: until the last record it is still found. Chunks that no version names go by
 // themselves.
 Task<Status> MovedFiles::drop_file(FileId file, std::vector<Future<Status>>* under_way) {
-  while ((core_.is_open(file) || core_.is_trimming(file)) && !core_.failure()) {
-    auto fed = core_.index_fed();
-    co_await fed;
-  }
-  std::vector<VersionRow> versions;
-  for (Version below;;) {
-    CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, kRowsOfMoved));
-    if (rows.empty()) break;
-    below = rows.back().version;
-    std::ranges::move(rows, std::back_inserter(versions));
-  }
-  CO_ASSIGN_OR_RETURN(auto object, core_.index().object(file));
-  if (!object) co_return Status{};
-  for (auto row = versions.rbegin();;) {
+  while (true) {
+    // A batch from before the move may come late.
+    while ((core_.is_open(file) || core_.is_trimming(file)) && !core_.failure()) {
+      auto fed = core_.index_fed();
+      co_await fed;
+    }
+    CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));
+    if (!object) co_return Status{};
     CO_RETURN_IF_ERROR(core_.writable());
+    CO_ASSIGN_OR_RETURN(const auto versions, core_.index().oldest_of(file, kVersionsInTrim + 1));
     wire::TrimRecord record;
     record.set_file_id(number(file));
-    for (; row != versions.rend() && record.versions_size() < kVersionsInTrim; ++row) {
+    for (const auto& version : versions | std::views::take(kVersionsInTrim)) {
       auto* gone = record.add_versions();
-      *gone->mutable_version() = to_wire(row->version);
-      gone->set_lsn(number(row->lsn));
+      *gone->mutable_version() = to_wire(version.version);
+      gone->set_lsn(number(version.lsn));
       gone->set_gone(true);
     }
-    const bool last = row == versions.rend();
-    if (last) {
+    if (versions.size() <= kVersionsInTrim) {
       auto* name = record.add_names();
       name->set_object_id(number(file));
       name->set_lsn(number(object->name_lsn));
-    }
-    auto trimmed = core_.append_trim(std::move(record));
-    if (last) {
-      under_way->push_back(std::move(trimmed));
+      under_way->push_back(core_.append_trim(std::move(record)));
       co_return Status{};
     }
     // Records that become durable together go through the index in one turn.
+    auto trimmed = core_.append_trim(std::move(record));
     CO_RETURN_IF_ERROR(co_await trimmed);
-    // A batch from before the move may come late.
-    CO_ASSIGN_OR_RETURN(const auto now, core_.index().object(file));
-    auto head_at = [](const ObjectRow& row) { return row.head ? row.head->lsn : kNoLsn; };
-    if (!now || core_.is_open(file) || now->name_lsn != object->name_lsn || head_at(*now) != head_at(*object))
-      co_return co_await drop_file(file, under_way);
   }
 }
 
