@@ -152,6 +152,15 @@ check 'a dry run counts what stays' grep -q '"files":2,"folders":1,.*"unchanged"
 check 'and tells of a target that it would make' grep -qx 'make no/such/place' <(understudy SYNC --back --dry-run /kinds no/such/place)
 check 'and of a link that leads nowhere' grep -q 'EXISTS: /tree/link' <(understudy SYNC --dry-run kinds /tree/link 2>&1)
 
+# ---- Deeper than the system lets a path be.
+at_the_bottom() { by_user bash -c 'cd long && for _ in {1..20}; do mkdir -p $0 && cd $0; done && eval "$1"' "$(printf %0250d 0)" "$1"; }
+by_user mkdir long
+at_the_bottom 'touch old'
+check 'a tree of 5,000 bytes of depth' understudy PUT -r long /long
+at_the_bottom 'rm old && touch new'
+check 'has a dry run' grep -q '^put .*/new$' <(understudy SYNC --dry-run long /long 2>&1)
+check 'and loses what has gone' grep -q '"removed":1' <(understudy --json SYNC --delete long /long 2>&1)
+
 # ---- One bad entry.
 by_user chmod 000 in/sub/deep/file
 by_user touch "in/$(printf 'carriage\r')" "in/$(printf 'latin\xe9')"

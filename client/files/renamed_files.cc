@@ -14,6 +14,7 @@ namespace {
 struct Unmatched {
   const LoneFile* file = nullptr;
   size_t at = 0;
+  std::string_view ending{};  // Of its path, in this round.
 };
 // Of the target, and of the source.
 using BothUnmatched = std::array<std::vector<Unmatched>, 2>;
@@ -27,14 +28,16 @@ std::string_view ending_of(std::string_view path, size_t names) {
 
 // Takes out of `left` those that have the same time, and end in the same `names`.
 void match_by_ending(size_t names, BothUnmatched& left, std::vector<RenameGuess>* guesses) {
-  auto order = [names](const Unmatched& one) {
-    return std::tuple(ending_of(one.file->path, names), one.file->modified, std::string_view(one.file->path));
+  auto order = [](const Unmatched& one) {
+    return std::tuple(one.ending, one.file->modified, std::string_view(one.file->path));
   };
-  for (auto& side : left) std::ranges::sort(side, {}, order);
+  for (auto& side : left) {
+    for (Unmatched& one : side) one.ending = ending_of(one.file->path, names);
+    if (!std::ranges::is_sorted(side, {}, order)) std::ranges::sort(side, {}, order);
+  }
   auto from = left[0].begin(), to = left[1].begin();
   while (from != left[0].end() && to != left[1].end()) {
-    const bool alike = ending_of(from->file->path, names) == ending_of(to->file->path, names) &&
-                       same_time(from->file->modified, to->file->modified);
+    const bool alike = from->ending == to->ending && same_time(from->file->modified, to->file->modified);
     if (!alike) {
       ++(order(*from) < order(*to) ? from : to);
       continue;

@@ -129,8 +129,7 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
     file->set_place(place->second);
     file->set_file_id(number(found->id));
     file->set_created(outcome.created());
-    wire::Location own;
-    file->set_durability(put_durability(*found, &own));
+    file->set_durability(durability_for(*found));
     const Pair* pair = catalogue_->pair(found->pair);
     if (pair == nullptr) continue;
     const wire::NameRecord name = short_name_record(*catalogue_, *found);

@@ -80,7 +80,9 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
   *location.mutable_name() = short_name_record(*catalogue_, node);
   location.set_pending(node.kind == NodeKind::kFile && !node.announced);
   *location.mutable_announced() = to_wire(node.announced);
-  put_durability(node, &location);
+  FileId set_at = kNoFile;
+  location.set_durability(durability_for(node, &set_at));
+  if (set_at != kNoFile) location.set_durability_from(catalogue_->path_of(set_at).value_or(""));
   if (node.kind != NodeKind::kFile) return location;
   put_halves(node.pair, &location);
   const auto [pair, acting, other] = catalogue_->halves(node.pair);
@@ -97,14 +99,11 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
   return location;
 }
 
-wire::Durability NamespaceCalls::put_durability(const Node& node, wire::Location* location) {
+wire::Durability NamespaceCalls::durability_for(const Node& node, FileId* from) {
   const auto set = catalogue_->durability_of(node);
-  const auto by_default = sync_by_default_ ? wire::DURABILITY_SYNC : wire::DURABILITY_ASYNC;
-  location->set_durability(set.durability == 0 ? by_default : static_cast<wire::Durability>(set.durability));
-  if (set.durability != 0) {
-    if (auto folder = catalogue_->path_of(set.folder)) location->set_durability_from(*folder);
-  }
-  return location->durability();
+  if (set.durability == 0) return sync_by_default_ ? wire::DURABILITY_SYNC : wire::DURABILITY_ASYNC;
+  if (from != nullptr) *from = set.folder;
+  return static_cast<wire::Durability>(set.durability);
 }
 
 void NamespaceCalls::put_halves(PairId id, wire::Location* location) {
@@ -139,8 +138,7 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
   // Not UNAVAILABLE, after which a client goes by the location that it knows.
   if (right == Right::kWrite && found.state == NodeState::kDeleting) return fail(Code::kStaleEpoch, path + ": is being deleted; try again");
   if (const Status fit = right == Right::kWrite ? check_hints_fit(catalogue_, found.pair, found.id) : Status{}; !fit) {
-    wire::Location set;
-    if (put_durability(found, &set) == wire::DURABILITY_SYNC) return fail(fit.error().code, path + ": " + fit.error().message);
+    if (durability_for(found) == wire::DURABILITY_SYNC) return fail(fit.error().code, path + ": " + fit.error().message);
   }
   if (found.state == NodeState::kPending && right >= Right::kWrite) {
     auto& [last, before] = sought_[number(found.id)];

@@ -168,7 +168,8 @@ class NamespaceCalls {
   Task<void> until_worth_asking(PairId pair, Instant end);
   void put_halves(PairId pair, wire::Location* location);
   void hold_writers_while_draining(wire::Location* location) const;
-  wire::Durability put_durability(const Node& node, wire::Location* location);
+  // Of writes to that file. `from`: the folder that says so, if one does.
+  wire::Durability durability_for(const Node& node, FileId* from = nullptr);
   // For reads by name of what is in the folder that `file` is in, if that is where `path` leads (reads_by_name.cc).
   void tell_of_folder(const wire::LocateRequest& request, const Node& file, const std::string& user, wire::LocateReply* reply);
   void tell_of_tree(std::string_view path, const Pair& pair, const std::string& user, wire::LocateReply* reply);
