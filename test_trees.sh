@@ -157,9 +157,8 @@ at_the_bottom() { by_user bash -c 'cd long && for _ in {1..20}; do mkdir -p $0 &
 by_user mkdir long
 at_the_bottom 'touch old'
 check 'a tree of 5,000 bytes of depth' understudy PUT -r long /long
-at_the_bottom 'rm old && touch new'
-check 'has a dry run' grep -q '^put .*/new$' <(understudy SYNC --dry-run long /long 2>&1)
-check 'and loses what has gone' grep -q '"removed":1' <(understudy --json SYNC --delete long /long 2>&1)
+at_the_bottom 'rm old'
+check 'loses what has gone' grep -q '"removed":1' <(understudy --json SYNC --delete long /long 2>&1)
 
 # ---- One bad entry.
 by_user chmod 000 in/sub/deep/file

@@ -323,7 +323,7 @@ void PutTree::check_disks(const std::string& top) {
 }
 
 void PutTree::would_put(const std::string& local, const std::string& remote) {
-  auto file = tree_.source->open_file(local);
+  auto file = disk_.open(local, OpenMode::kRead);
   if (file) return tree_.would("put", remote);
   tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(std::move(file).error())));
 }
@@ -525,7 +525,7 @@ Task<void> PutTree::put(PutEntry entry) {
 
 Task<Status> PutTree::put_large(PutEntry entry) {
   // One that cannot be read is listed, as by a dry run.
-  if (entry.only_mode_of && !tree_.stopped && tree_.source->open_file(entry.local)) {
+  if (entry.only_mode_of && !tree_.stopped && disk_.open(entry.local, OpenMode::kRead)) {
     const auto [file, version] = *entry.only_mode_of;
     auto setting = shell_->session.set_mode(entry.remote, *entry.info.attributes().mode, file, version);
     const auto set = co_await setting;
@@ -675,8 +675,7 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
       co_await look_up_all(&shell_->session, &shell_->env.executor, std::move(paths), /*follow_link=*/true);
   for (size_t i = 0; i < some.size() && !tree_.stopped; ++i) {
     const std::string& local = some[i].folder.local;
-    const auto open = tree_.source->open_folder(local);
-    const auto here = open ? (*open)->list() : std::unexpected(open.error());
+    const auto here = disk_.list(local);
     if (!here) tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(here.error())));
     if (!here || !is_still_there(some[i].folder, std::move(places[i]))) continue;
     for (size_t n = 0; n < some[i].names.size() && !tree_.stopped; ++n) {

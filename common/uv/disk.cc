@@ -1,6 +1,5 @@
 // The machine's file system. Reads that the page cache answers are done on the
 // loop; other reads, writes and syncs on the thread pool, with buffers of their own.
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
@@ -313,21 +312,8 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
   }
 
   Result<std::vector<std::string>> list(const std::string& folder) override {
-    std::unique_ptr<DIR, int (*)(DIR*)> stream(opendir(folder.c_str()), closedir);
-    if (!stream) return name_error(folder, errno);
-    std::vector<std::string> names;
-    for (;;) {
-      errno = 0;
-      const dirent* entry = readdir(stream.get());
-      if (!entry) {
-        if (errno != 0) return name_error(folder, errno);
-        break;
-      }
-      std::string name = entry->d_name;
-      if (name != "." && name != "..") names.push_back(std::move(name));
-    }
-    std::sort(names.begin(), names.end());
-    return names;
+    const auto open = [](int above, const char* rest) { return openat(above, rest, O_RDONLY | O_DIRECTORY | O_CLOEXEC); };
+    return names_in(retried([&] { return at_path(folder, open); }), folder);
   }
 
   Result<FileInfo> info(const std::string& path) override {

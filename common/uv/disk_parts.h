@@ -37,4 +37,7 @@ std::unique_ptr<FileWarmer> make_warmer(const std::string& path);
 
 Result<std::unique_ptr<Folder>> open_uv_folder(UvLoop& loop, Disk& disk, const std::string& path);
 
+// Sorted. It closes `number`, the folder at `path`; -1: that could not be opened, as errno says.
+Result<std::vector<std::string>> names_in(int number, const std::string& path);
+
 }  // namespace understudy

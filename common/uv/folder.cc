@@ -34,27 +34,7 @@ class UvFolder final : public Folder {
 
   Result<std::vector<std::string>> list() override {
     // For reading, which opening it by its path was not.
-    const int number = open_at(folder_.number, ".", O_RDONLY | O_DIRECTORY);
-    if (number < 0) return name_error(folder_.path, errno);
-    std::unique_ptr<DIR, int (*)(DIR*)> stream(fdopendir(number), closedir);
-    if (!stream) {
-      const int error_number = errno;
-      ::close(number);
-      return name_error(folder_.path, error_number);
-    }
-    std::vector<std::string> names;
-    for (;;) {
-      errno = 0;
-      const dirent* entry = readdir(stream.get());
-      if (entry == nullptr) {
-        if (errno != 0) return name_error(folder_.path, errno);
-        break;
-      }
-      std::string name = entry->d_name;
-      if (name != "." && name != "..") names.push_back(std::move(name));
-    }
-    std::ranges::sort(names);
-    return names;
+    return names_in(open_at(folder_.number, ".", O_RDONLY | O_DIRECTORY), folder_.path);
   }
 
   Result<FileInfo> info(const std::string& name) override {
@@ -201,6 +181,29 @@ class UvFolder final : public Folder {
 };
 
 }  // namespace
+
+Result<std::vector<std::string>> names_in(int number, const std::string& path) {
+  if (number < 0) return name_error(path, errno);
+  std::unique_ptr<DIR, int (*)(DIR*)> stream(fdopendir(number), closedir);
+  if (!stream) {
+    const int error_number = errno;
+    ::close(number);
+    return name_error(path, error_number);
+  }
+  std::vector<std::string> names;
+  for (;;) {
+    errno = 0;
+    const dirent* entry = readdir(stream.get());
+    if (entry == nullptr) {
+      if (errno != 0) return name_error(path, errno);
+      break;
+    }
+    std::string name = entry->d_name;
+    if (name != "." && name != "..") names.push_back(std::move(name));
+  }
+  std::ranges::sort(names);
+  return names;
+}
 
 bool allow_more_files() {
   rlimit limit{};
