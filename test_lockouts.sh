@@ -93,7 +93,10 @@ for half in "${halves[@]}"; do start_ss "$half" --join-token "$folder/for-$half"
 check 'with their own both come' until_true 30 eval 'both_in_sync || { understudy PROMOTE ss1 --force; false; }'
 check 'with the file' [ "$(understudy READ /one)" = one ]
 refused 'such a token serves once' 1 '^error: UNAUTHENTICATED: ss1 has a key already' "$ss" --name ss1 --data "$folder/e1" --nm "$at" --join-token "$folder/for-ss1"
-token=$(understudy JOINTOKEN)
+token=$(understudy JOINTOKEN --for ss1)
+IFS=: read -r _ _ id secret _ <<<"$token"
+refused 'a secret is no id' 1 '^error: NOT_FOUND: no such join token' "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" REVOKETOKEN "$secret"
 check 'a token can be revoked by its text' understudy REVOKETOKEN "$token"
-check 'the audit trail has its id' until_true 10 grep -q "REVOKE_TOKEN .*token_id=$(cut -d: -f3 <<<"$token"): done" "$cluster/nm1/audit"
+check 'the audit trail has its id' until_true 10 grep -q "REVOKE_TOKEN .*token_id=$id: done" "$cluster/nm1/audit"
+check 'and no file has the secret' eval '! grep -rqa "$secret" "$cluster/nm1"'
 finish

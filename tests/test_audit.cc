@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <random>
 #include <sstream>
 
 #include "common/base/log.h"
@@ -21,6 +22,7 @@
 #include "common/wire/name_nodes.pb.h"
 #include "common/wire/read_files.h"
 #include "common/wire/request_metrics.h"
+#include "common/wire/request_types.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/trust.pb.h"
 #include "common/wire/understudy.pb.h"
@@ -428,6 +430,56 @@ TEST(Audit, shows_what_the_server_reads_however_it_is_written) {
   EXPECT_EQ(audit.describe(wire::STAT_FILES, packed.SerializeAsString()), " file_ids=3");
 }
 
+// Requests of every type, of fields with any numbers and forms in any order.
+TEST(Audit, shows_of_any_order_of_fields_what_a_parser_finds) {
+  ShownFields shown;
+  std::mt19937 random(1);
+  const std::function<Bytes(int)> fields = [&](int depth) {
+    Bytes message;
+    for (uint32_t left = random() % 8; left > 0; --left) {
+      const uint32_t number = 1 + random() % 8, form = random() % 8;
+      if (form < 4) {
+        append_varint(message, number << 3);
+        append_varint(message, random() % 3);
+      } else if (form < 7) {
+        const Bytes inner = depth > 0 ? fields(depth - 1) : Bytes(random() % 2, 'x');
+        begin_field(message, static_cast<int>(number), inner.size());
+        message += inner;
+      } else {
+        append_varint(message, number << 3 | 3);  // A group.
+        message += depth > 0 ? fields(0) : "";
+        append_varint(message, number << 3 | 4);
+      }
+    }
+    return message;
+  };
+  int compared = 0;
+  for (int round = 0; round < 100'000; ++round) {
+    const auto* type = request_prototype(static_cast<uint16_t>(random() % (wire::MessageType_MAX + 1)));
+    const Bytes message = fields(1);
+    const std::unique_ptr<google::protobuf::Message> parsed(type != nullptr ? type->New() : nullptr);
+    if (!parsed || !parsed->ParseFromString(message)) continue;
+    parsed->DiscardUnknownFields();
+    std::string said, meant;
+    ASSERT_TRUE(shown.append(said, *type, message));
+    ASSERT_TRUE(shown.append(meant, *type, parsed->SerializeAsString()));
+    ASSERT_EQ(said, meant) << type->GetTypeName();
+    compared += !said.empty();
+  }
+  EXPECT_GT(compared, 5000);
+}
+
+TEST(Audit, a_batch_that_no_server_takes_has_one_line) {
+  UvRuntime runtime;
+  Lines lines;
+  Audit audit(runtime.env(), &lines, false);
+  wire::LocateFilesRequest paths;
+  for (int i = 0; i < 1000; ++i) paths.add_paths("/a");
+  EXPECT_EQ(std::ranges::count(audit.describe(wire::LOCATE_FILES, paths.SerializeAsString()), '\n'), 1000);
+  paths.add_paths("/a");
+  EXPECT_EQ(audit.describe(wire::LOCATE_FILES, paths.SerializeAsString()), " paths=1001");
+}
+
 TEST(Audit, nothing_is_hidden_behind_what_is_long) {
   UvRuntime runtime;
   Lines lines;
@@ -463,8 +515,8 @@ TEST(Audit, says_what_was_acted_on) {
   wire::RevokeTokenRequest revoke;
   revoke.set_id("5f");
   EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), " token_id=5f");
-  revoke.set_id("understudy-join:1:5f:hunter2");
-  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), "");
+  revoke.set_id("hunter2-0123456789ab");
+  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), " token_id=0123456789ab");
 }
 
 // A new message whose name does not follow its type's would be audited without its fields.

@@ -69,9 +69,13 @@ Task<Status> run_revoke_token(Shell* shell, Command command) {
   wire::RevokeTokenRequest request;
   *request.mutable_request() = shell->session.next_request();
   if (!all) request.set_id(command.arguments[0]);
-  if (request.id().contains(':')) {  // The token itself: its secret is to stand in no log.
-    CO_ASSIGN_OR_RETURN(const JoinToken token, parse_join_token(request.id()));
-    request.set_id(token.id);
+  if (const auto token = parse_join_token(request.id())) {
+    // In the list, what a token is for stands before its id.
+    CO_ASSIGN_OR_RETURN(const auto listed, co_await shell->session.ask<wire::ListTokensReply>(wire::LIST_TOKENS, {}));
+    request.set_id(token->id);
+    for (const auto& one : listed.tokens()) {
+      if (one.id().ends_with(token->id)) request.set_id(one.id());
+    }
   }
   auto asking = shell->session.ask<wire::Done>(wire::REVOKE_TOKEN, request.SerializeAsString());
   CO_RETURN_IF_ERROR(co_await asking);

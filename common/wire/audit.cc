@@ -26,6 +26,7 @@ namespace {
 using google::protobuf::Message;
 
 constexpr size_t kListedBytesMax = 1 << 20;  // Of the users or folders that one line names.
+constexpr int kBatchMax = 1000;              // No server takes more files or names in one request.
 constexpr size_t kUsualLineBytes = 320;
 
 bool answers_with_a_version(uint16_t type) {
@@ -54,32 +55,36 @@ void show_answer(ShownFields& shown, std::string& text, BytesView reply) {
   if (!text.empty()) text.erase(0, 1);
 }
 
-void show_members(std::string& text, BytesView message) {
-  wire::SetGroupRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
-  for (const auto& [label, users] : {std::pair(" added=", &request.add()), std::pair(" removed=", &request.remove())}) {
-    std::set<std::string_view> shown;
-    for (const std::string& user : *users) {
-      if (text.size() < kListedBytesMax && shown.insert(user).second) append_word(text.append(label), user);
-    }
+// Takes the next text or message of that field off the front, with all that stands before it.
+std::optional<BytesView> take_next(BytesView& message, int number) {
+  while (const auto field = take_field(message)) {
+    if (field->number == number && field->kind == WireField::Kind::kBytes) return field->bytes;
+  }
+  return std::nullopt;
+}
+
+void show_members(std::string& text, const char* label, BytesView message, int number) {
+  std::set<BytesView> shown;
+  while (const auto user = text.size() < kListedBytesMax ? take_next(message, number) : std::nullopt) {
+    if (shown.insert(*user).second) append_word(text.append(label), *user);
   }
 }
 
-void show_folders(std::string& text, BytesView message) {
-  wire::ListFoldersRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
-  for (const auto& part : request.folders()) {
-    if (text.size() >= kListedBytesMax) return;
-    if (part.path().empty()) append_number(text.append(" folder_id="), part.folder_id());
-    else append_word(text.append(" path="), part.path());
+void show_folders(ShownFields& shown, std::string& text, BytesView message) {
+  for (size_t before = text.size(); before < kListedBytesMax; before = text.size()) {
+    const auto part = take_next(message, wire::ListFoldersRequest::kFoldersFieldNumber);
+    if (!part) return;
+    shown.append(text, wire::ListFoldersRequest::Part::default_instance(), *part);
+    if (text.size() == before) text += " folder_id=0";
   }
 }
 
+// Only its end, the id itself: a secret may have been given by mistake.
 void show_revoked(std::string& text, BytesView message) {
-  wire::RevokeTokenRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
-  // A whole token, given by mistake, has its secret in it.
-  if (!request.id().contains(':')) append_word(text.append(" token_id="), request.id().empty() ? "all" : request.id());
+  constexpr size_t kIdSize = 12;
+  BytesView id;
+  while (const auto again = take_next(message, wire::RevokeTokenRequest::kIdFieldNumber)) id = *again;
+  append_word(text.append(" token_id="), id.empty() ? "all" : id.substr(id.size() - std::min(id.size(), kIdSize)));
 }
 
 // Storage servers know most requests by this number only.
@@ -127,6 +132,13 @@ bool show_puts(ShownFields& shown, std::string& text, BytesView message) {
     append_number(text, size);
   }
   return true;
+}
+
+// Then it is refused as a whole, and has one line.
+bool is_too_many(BytesView message, int items) {
+  int count = 0;
+  while (count <= kBatchMax && take_next(message, items)) ++count;
+  return count > kBatchMax;
 }
 
 // Empty: damaged.
@@ -212,16 +224,19 @@ Audit::~Audit() {
 std::string Audit::describe(uint16_t type, BytesView message) {
   std::string text;
   if (type == wire::RAFT) return text;
-  if (batch_of(type)) {
+  if (const auto batch = batch_of(type); batch && !is_too_many(message, batch->asked)) {
     text = describe_many(shown_, type, message);
     return text.empty() && !message.empty() ? " (damaged)" : text;
   }
   const Message* prototype = request_prototype(type);
   if (prototype == nullptr) return text;
   text.reserve(kUsualLineBytes / 2);
-  if (!shown_.append(text, *prototype, message)) text = " (damaged)";
-  if (type == wire::SET_GROUP) show_members(text, message);
-  if (type == wire::LIST_FOLDERS) show_folders(text, message);
+  if (!shown_.append(text, *prototype, message)) return " (damaged)";
+  if (type == wire::SET_GROUP) {
+    show_members(text, " added=", message, wire::SetGroupRequest::kAddFieldNumber);
+    show_members(text, " removed=", message, wire::SetGroupRequest::kRemoveFieldNumber);
+  }
+  if (type == wire::LIST_FOLDERS) show_folders(shown_, text, message);
   if (type == wire::REVOKE_TOKEN) show_revoked(text, message);
   return text;
 }

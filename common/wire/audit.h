@@ -1,6 +1,6 @@
 // The audit trail: one line for each request that a server was sent and answered, with who asked, for what, and what
 // came of it. Secrets cannot come in: of a request's fields only numbers, yes or no, and the texts of a short list of
-// names are shown; bytes (content, tokens, capabilities) never are.
+// names are shown; content, tokens and capabilities never are.
 //
 //   2026-11-20T14:00:00.123456Z 127.0.0.1:5004 user=alice PUT file_id=77 epoch=12 request=9.4 bytes=4096: done version=12.3 in 310 us
 //   2026-11-20T14:00:00.123456Z 127.0.0.1:5004 user=bob LOCATE path=/a right=WRITE: DENIED "no right to write; …" in 12 us

@@ -9,13 +9,19 @@ using google::protobuf::io::CodedInputStream;
 using google::protobuf::io::CodedOutputStream;
 
 // The lowest three bits of a tag.
-enum WireType : uint32_t { kVarint = 0, kFixed64 = 1, kDelimited = 2, kFixed32 = 5 };
+enum WireType : uint32_t {
+  kVarint = 0,
+  kFixed64 = 1,
+  kDelimited = 2,
+  kGroupBegin = 3,
+  kGroupEnd = 4,
+  kFixed32 = 5
+};
 
 uint32_t tag_of_bytes(int number) { return static_cast<uint32_t>(number) << 3 | kDelimited; }
 
-}  // namespace
-
-std::optional<WireField> take_field(BytesView& message) {
+// `depth`: of the groups that are open, before it and behind it. Their beginnings and ends count as fields.
+std::optional<WireField> take_one(BytesView& message, int& depth) {
   CodedInputStream input(reinterpret_cast<const uint8_t*>(message.data()), static_cast<int>(message.size()));
   const uint32_t tag = input.ReadTag();
   WireField field{.number = static_cast<int>(tag >> 3)};
@@ -35,12 +41,28 @@ std::optional<WireField> take_field(BytesView& message) {
       whole = whole && input.ReadLittleEndian64(&field.value);
       break;
     case kFixed32: size = 4; break;
+    case kGroupBegin: ++depth; break;
+    case kGroupEnd: whole = whole && --depth >= 0; break;
     default: whole = false;
   }
   const auto at = static_cast<size_t>(input.CurrentPosition());
   if (!whole || size > message.size() - at) return std::nullopt;
   field.bytes = message.substr(at, size);
   message.remove_prefix(at + size);
+  return field;
+}
+
+}  // namespace
+
+std::optional<WireField> take_field(BytesView& message) {
+  BytesView rest = message;
+  int depth = 0;
+  auto field = take_one(rest, depth);
+  // No message has a group, but a parser passes over one.
+  while (field && depth > 0) {
+    if (!take_one(rest, depth)) field.reset();
+  }
+  if (field) message = rest;
   return field;
 }
 

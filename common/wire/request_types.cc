@@ -94,14 +94,17 @@ bool is_change(uint16_t type) {
 std::optional<BatchFields> batch_of(uint16_t type) {
   switch (type) {
     case wire::LOCATE_FILES:
-      return {{wire::LocateFilesReply::kFilesFieldNumber, wire::LocateFilesReply::File::kCodeFieldNumber}};
+      return {{wire::LocateFilesRequest::kPathsFieldNumber, wire::LocateFilesReply::kFilesFieldNumber,
+               wire::LocateFilesReply::File::kCodeFieldNumber}};
     case wire::PUT_FILES:
-      return {{wire::PutFilesReply::kFilesFieldNumber, wire::PutFilesReply::File::kCodeFieldNumber}};
+      return {{wire::PutFilesRequest::kFilesFieldNumber, wire::PutFilesReply::kFilesFieldNumber,
+               wire::PutFilesReply::File::kCodeFieldNumber}};
     case wire::READ_FILES:
-      return {{wire::ReadFilesReply::kFilesFieldNumber, wire::ReadFilesReply::File::kCodeFieldNumber}};
+      return {{wire::ReadFilesRequest::kNamesFieldNumber, wire::ReadFilesReply::kFilesFieldNumber,
+               wire::ReadFilesReply::File::kCodeFieldNumber}};
     case wire::CHANGE_NAMES:
-      return {
-          {wire::ChangeNamesReply::kChangesFieldNumber, wire::ChangeNamesReply::Change::kCodeFieldNumber}};
+      return {{wire::ChangeNamesRequest::kChangesFieldNumber, wire::ChangeNamesReply::kChangesFieldNumber,
+               wire::ChangeNamesReply::Change::kCodeFieldNumber}};
     default: return std::nullopt;
   }
 }

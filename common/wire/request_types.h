@@ -21,8 +21,9 @@ const google::protobuf::Message* request_prototype(uint16_t type);
 // something, or, as LOCATE, may do so.
 bool is_change(uint16_t type);
 
-// Where the answer to a call for many has the result of each: the numbers of two fields.
+// Where a call for many has its items, and its answer the result of each: the numbers of fields.
 struct BatchFields {
+  int asked = 0;
   int items = 0;
   int code = 0;  // In an item.
 };

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <memory>
 
 #include "common/base/path.h"
 #include "common/wire/understudy.pb.h"
@@ -143,10 +142,13 @@ const std::vector<ShownFields::Rule>& ShownFields::rules_of(const google::protob
   return at->second;
 }
 
+WireField::Kind ShownFields::kind_of(Form form) {
+  if (form == Form::kText || form >= Form::kVersion) return WireField::Kind::kBytes;
+  return form == Form::kFixed ? WireField::Kind::kFixedNumber : WireField::Kind::kNumber;
+}
+
 bool ShownFields::append_one(std::string& text, const Rule& rule, const WireField& field) {
-  const bool of_bytes = rule.form == Form::kText || rule.form >= Form::kVersion;
-  const auto of_number = rule.form == Form::kFixed ? WireField::Kind::kFixedNumber : WireField::Kind::kNumber;
-  if (field.kind != (of_bytes ? WireField::Kind::kBytes : of_number)) return false;
+  if (field.kind != kind_of(rule.form)) return false;
   const bool narrow = rule.form == Form::kEnum || rule.form == Form::kUnsigned32 || rule.form == Form::kOctal;
   const uint64_t value = narrow ? static_cast<uint32_t>(field.value) : field.value;
   if (value == 0 && field.bytes.empty() && !rule.also_empty) return true;
@@ -195,16 +197,38 @@ bool ShownFields::append_in_order(std::string& text, const std::vector<Rule>& ru
   return true;
 }
 
+// What a parser makes of fields that come again: the last number or text, and messages merged. No parser is
+// asked, because strangers can send what takes it seconds.
+bool ShownFields::append_gathered(std::string& text, const std::vector<Rule>& rules, BytesView message) {
+  std::vector<std::optional<WireField>> found(rules.size());
+  std::vector<Bytes> merged(rules.size());
+  while (!message.empty()) {
+    auto field = take_field(message);
+    if (!field) return false;
+    const auto rule = std::ranges::lower_bound(rules, field->number, {}, &Rule::number);
+    if (rule == rules.end() || rule->number != field->number) continue;
+    const auto at = static_cast<size_t>(rule - rules.begin());
+    if (rule->form == Form::kCount || rule->form == Form::kNumberCount) {
+      const uint64_t more = take_repeated(*field, message, rule->form == Form::kNumberCount);
+      found[at] = {.kind = WireField::Kind::kNumber, .value = found[at].value_or(WireField()).value + more};
+    } else if (field->kind == kind_of(rule->form)) {
+      if (rule->form >= Form::kVersion) field->bytes = merged[at].append(field->bytes);
+      found[at] = field;
+    }
+  }
+  for (size_t at = 0; at < rules.size(); ++at) {
+    if (found[at] && !append_one(text, rules[at], *found[at])) return false;
+  }
+  return true;
+}
+
 bool ShownFields::append(std::string& text, const google::protobuf::Message& type, BytesView message) {
   const size_t before = text.size();
   const std::vector<Rule>& rules = rules_of(type);
   if (append_in_order(text, rules, message)) return true;
   // Nobody is to have one thing done and another one shown, by saying a field twice.
   text.resize(before);
-  const std::unique_ptr<google::protobuf::Message> parsed(type.New());
-  if (!parsed->ParseFromArray(message.data(), static_cast<int>(message.size()))) return false;
-  parsed->DiscardUnknownFields();
-  return append_in_order(text, rules, parsed->SerializeAsString());
+  return append_gathered(text, rules, message);
 }
 
 }  // namespace understudy

@@ -53,6 +53,8 @@ class ShownFields {
   };
   static Form form_of(const google::protobuf::FieldDescriptor& field);
   static bool append_in_order(std::string& text, const std::vector<Rule>& rules, BytesView message);
+  static bool append_gathered(std::string& text, const std::vector<Rule>& rules, BytesView message);
+  static WireField::Kind kind_of(Form form);
   static bool append_one(std::string& text, const Rule& rule, const WireField& field);
   const std::vector<Rule>& rules_of(const google::protobuf::Message& type);
 

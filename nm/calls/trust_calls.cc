@@ -25,10 +25,12 @@ constexpr size_t kTokensMax = 1000;
 
 // In the log a name node's token stands under its id with this in front, so that neither kind counts as the other.
 constexpr char kOfNameNode[] = "nm-";
+constexpr char kOfServer[] = "for-";
+constexpr size_t kTokenIdSizeMax = 24;  // Unless a server's name is in it.
 
 // What stands in front of the id of a token that lets a name take another key. It names the present key, so the token ends with that.
 std::string instead_of_key(const std::string& server, const ServerKeyRow& known) {
-  return fmt::format("for-{}:{}:", server, hex_of(sha256(known.key).substr(0, 4)));
+  return fmt::format("{}{}:{}:", kOfServer, server, hex_of(sha256(known.key).substr(0, 4)));
 }
 
 int64_t microseconds(WallTime time) { return time.time_since_epoch().count(); }
@@ -235,6 +237,9 @@ wire::ListTokensReply TrustCalls::list_tokens(const wire::ListTokensRequest&) {
 }
 
 Task<Result<wire::Done>> TrustCalls::revoke_token(wire::RevokeTokenRequest request) {
+  // It may hold a secret, which is to stand in no log and in no answer.
+  if (request.id().size() > kTokenIdSizeMax && !request.id().starts_with(kOfServer))
+    co_return fail(Code::kNotFound, "no such join token; JOINTOKENS lists their ids");
   wire::Command command;
   *command.mutable_request() = request.request();
   command.mutable_drop_join_token()->set_id(request.id());
