@@ -194,6 +194,26 @@ TEST(Compaction, SmallNeighboursBecomeOne) {
   EXPECT_FALSE(choose_compaction(disk_of({segment(0, 5, 0), segment(2, 6, 0)})));
 }
 
+TEST(Compaction, WhatStaysIsNotCopiedWithEachSegmentThatDiesBesideIt) {
+  std::vector<SegmentFacts> segments;
+  uint64_t copied = 0;
+  constexpr uint64_t kDying = 500, kKeptOfEach = 200 << 10;
+  for (uint64_t n = 0; n < kDying; ++n) {
+    segments.push_back(segment(n, 64, 64));
+    segments.back().dead_bytes -= kKeptOfEach;
+    while (const auto run = choose_compaction(disk_of(segments))) {
+      const auto first = std::ranges::find(segments, run->base, &SegmentFacts::base);
+      const auto behind = std::ranges::find(segments, run->end, &SegmentFacts::end) + 1;
+      SegmentFacts packed{.base = run->base, .end = run->end};
+      for (auto one = first; one != behind; ++one) packed.bytes += one->live();
+      copied += packed.bytes;
+      segments.insert(segments.erase(first, behind), packed);
+    }
+  }
+  EXPECT_LT(copied, 10 * kDying * kKeptOfEach);
+  EXPECT_LE(segments.size(), 10u);
+}
+
 TEST(Compaction, ALongDeadStretchIsGivenBackInParts) {
   std::vector<SegmentFacts> segments{segment(0, 1, 0)};
   for (uint64_t n = 1; n < 100; ++n) segments.push_back(segment(n, 64, 64));

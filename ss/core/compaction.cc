@@ -15,6 +15,12 @@ constexpr uint64_t kWorthwhile = 64 << 10;
 constexpr uint64_t kRunMax = 4;
 constexpr uint64_t kShareWhenFull = 32;
 
+// Whether a neighbour that keeps so much is worth its copy, only to be one file with the others. Else it would be copied
+// again for each segment that dies beside it.
+bool is_worth_joining(uint64_t live, uint64_t live_of_others, uint64_t segment_size) {
+  return live <= std::max(segment_size / 64, 2 * live_of_others);
+}
+
 }  // namespace
 
 std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
@@ -41,7 +47,9 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
     // Neighbours that are small together: one file less.
     for (size_t i = 0; i + 1 < segments.size(); ++i) {
       const uint64_t both = segments[i].live_in_full() + segments[i + 1].live_in_full();
-      if (adjoin(i) && both <= facts.segment_size / 4 && both <= room) return SegmentRun{segments[i].base, segments[i + 1].end};
+      const uint64_t more = std::max(segments[i].live_in_full(), segments[i + 1].live_in_full());
+      if (adjoin(i) && both <= facts.segment_size / 4 && both <= room && is_worth_joining(more, both - more, facts.segment_size))
+        return SegmentRun{segments[i].base, segments[i + 1].end};
     }
     return std::nullopt;
   }
@@ -58,6 +66,18 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   };
   while (first > 0 && adjoin(first - 1) && joins(segments[first - 1])) --first;
   while (last + 1 < segments.size() && adjoin(last) && joins(segments[last + 1])) ++last;
+  while (true) {
+    size_t largest = *best;
+    live = 0;
+    for (size_t i = first; i <= last; ++i) {
+      live += segments[i].live_in_full();
+      if (segments[i].live_in_full() > segments[largest].live_in_full()) largest = i;
+    }
+    const uint64_t own = segments[largest].live_in_full();
+    if (largest == *best || is_worth_joining(own, live - own, facts.segment_size)) break;
+    if (largest < *best) first = largest + 1;
+    else last = largest - 1;
+  }
   return SegmentRun{segments[first].base, segments[last].end};
 }
 

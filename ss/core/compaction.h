@@ -2,7 +2,7 @@
 //
 // A segment is packed when at least half of it is dead; sooner where the disk runs full.
 // Small neighbours are packed into one with it, so that what is left of a long log is
-// not a heap of little files.
+// not a heap of little files; but none that is far larger than the others together.
 #pragma once
 
 #include <algorithm>

@@ -258,7 +258,8 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       if (version) CO_RETURN_IF_ERROR(learn_name(version->file, version->meta_version, version->place));
       if (name) CO_RETURN_IF_ERROR(learn_name(name->object, name->meta_version, name->place));
       if (version && version->trimmed) empty_versions_.found(*version);
-      if (version) (void)co_await lost_chunks_.bring(version->file, version->version, pace);
+      if (version && version->size_bytes > kInlineSizeMax)
+        (void)co_await lost_chunks_.bring(version->file, version->version, pace);
     }
     if (count) compactor_.recount(*record, &*count);
     const bool good = co_await repair_.is_sound(*std::move(record));
