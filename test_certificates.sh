@@ -109,6 +109,7 @@ cp "$cluster/nm1/ca.pem" "$folder/both.pem"
 long_lived by-file --ca "$folder/both.pem"
 long_lived by-memory
 check 'a new authority' understudy ROTATEAUTHORITY
+check 'is an event' grep -q 'keys.*the new authority is' <(understudy EVENTS)
 cp "$cluster/nm1/ca.pem" "$folder/both.pem"
 check 'who trusted at first sight hears of it' "$cli" --nm "$at" STATUS
 check 'who knows only the old one goes on' "$cli" --nm "$at" --ca "$fingerprint" STATUS

@@ -57,7 +57,8 @@ std::string summary(const wire::PairStatus& pair) {
   }
   for (const auto& member : pair.members()) {
     std::string what;
-    if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
+    if (member.given_up()) what = pair.retiring() ? " was given up" : " is to be replaced: start it with an empty folder";
+    else if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
     else if (member.no_room_to_act()) what = " takes no writes until you make room on its disk, and may alone have what it acknowledged last";
     else if (!member.announcement_refused().empty()) what = " alone has what it acknowledged last, because " + member.announcement_refused();
     else if (member.state() == wire::MemberStatus::ABSENT && member.line_is_full()) what = " is behind a full line: what it acknowledged last may be on it alone";
@@ -113,7 +114,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.count("resync_bytes_done", member.resync_bytes_done()).count("resync_bytes_total", member.resync_bytes_total());
   object.number("resync_left_ms", member.resync_left_ms()).text("resync_waits_for", member.resync_waits_for());
   object.count("resync_total", member.resync_total()).count("divergent", member.divergent());
-  object.count("disk_free_bytes", member.disk_free_bytes()).text("store_id", member.store_id());
+  object.count("disk_free_bytes", member.disk_free_bytes()).text("store_id", member.store_id()).truth("given_up", member.given_up());
   object.count("reserve_bytes", member.reserve_bytes()).count("reserve_wanted_bytes", member.reserve_wanted_bytes());
   object.count("hints", member.hints()).count("hint_bytes", member.hint_bytes()).count("sync_hints", member.sync_hints());
   object.number("oldest_hint_ms", member.oldest_hint_ms()).truth("unreachable", member.address_unreached());

@@ -405,8 +405,9 @@ Task<void> Balancer::finish(BalancePlan plan) {
   waits_for_ = !halves.empty() ? halves
                : plan.no_room_bytes > 0 && !taker_away
                    ? "room for " + format_size(plan.no_room_bytes) + " on the pairs that stay"
-               : absent.empty() ? ""
-                                : "both servers of " + absent + " to be there, in sync, and of this release";
+               : absent.empty() || catalogue_->pairs().size() < 2
+                   ? ""
+                   : "both servers of " + absent + " to be there, in sync, and of this release";
   std::vector<std::string> empty;
   for (const auto& [id, pair] : catalogue_->pairs()) {
     if (pair.retiring && catalogue_->places().count_at(id) == 0) empty.push_back(pair.name);

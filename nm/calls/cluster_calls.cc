@@ -17,6 +17,7 @@
 #include "common/env/side_by_side.h"
 #include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue/given_up.h"
 #include "nm/core/machines.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/namespace_calls.h"
@@ -56,6 +57,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
   status.set_server(server.name);
   status.set_address(server.address);
   status.set_store_id(server.store_id);
+  status.set_given_up(is_given_up(server));
   status.set_in_sync(failover_->is_in_sync(server));
   status.set_acting_primary(pair.acting == server.id);
   switch (failover_->monitor().state(server.name)) {

@@ -229,7 +229,10 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   auto* event = command.add_events();
   event->set_kind("replaced");
   event->set_server(request.server());
-  event->set_text(request.server() + " is to be replaced: start it with an empty folder");
+  const Pair* its_pair = catalogue_->half(request.server()).pair;
+  const bool goes_on_alone = its_pair != nullptr && its_pair->retiring && !is_last;
+  event->set_text(request.server() + (goes_on_alone ? " is given up: its pair retires without it"
+                                                    : " is to be replaced: start it with an empty folder"));
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   links_->set_lone_aside(request.server(), {});

@@ -307,6 +307,9 @@ Task<Result<wire::RotateAuthorityReply>> TrustCalls::rotate(wire::RotateAuthorit
   set->set_fingerprint(std::move(content.fingerprint));
   set->set_instead_of(authority_->fingerprint());
   if (proposer_->all_know(kLevelOfMoves)) set->set_answer(reply.text());
+  auto* event = command.add_events();
+  event->set_kind("keys");
+  event->set_text(reply.text());
   CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(command)));
   log_info("ROTATEAUTHORITY: " + reply.text());
   // It is done. What a full disk does not take now comes there later: each name node follows the log.

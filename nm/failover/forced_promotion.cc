@@ -57,7 +57,9 @@ Result<const Server*> ForcedPromotion::half_to_force(const Pair& pair) const {
     if (server == nullptr || !links_->peer(server->name)) continue;
     if (candidate == nullptr || rank(*server) > rank(*candidate)) candidate = server;
   }
-  if (candidate == nullptr) return fail(Code::kUnavailable, pair.name + ": neither half is connected");
+  // Nothing happened, and the client asks again by itself.
+  if (candidate == nullptr)
+    return fail(Code::kStaleEpoch, pair.name + ": neither half is connected; start one");
   const Server* rest = catalogue_->half(candidate->name).partner;
   const bool fuller = rest != nullptr && !rest->store_id.empty() && !links_->peer(rest->name) &&
                       filled(*rest) > filled(*candidate);
