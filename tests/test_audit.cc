@@ -425,6 +425,16 @@ TEST(Audit, shows_what_the_server_reads_however_it_is_written) {
   begin_field(many, wire::PutFilesRequest::kFilesFieldNumber, both.size());
   EXPECT_EQ(audit.describe(wire::PUT_FILES, many + both), "\nPUT file_id=2 request=abc.4 bytes=0");
   EXPECT_EQ(audit.describe(wire::PUT_FILES, many + both.substr(1)), " (damaged)");
+  wire::ChangeNamesRequest::Change link, from, to;
+  link.mutable_create_link()->set_path("/shown");
+  from.mutable_move()->set_from("/a");
+  to.mutable_move()->set_to("/b");
+  Bytes changes;
+  for (const Bytes& change : {Bytes(), link.SerializeAsString() + from.SerializeAsString() + to.SerializeAsString()}) {
+    begin_field(changes, wire::ChangeNamesRequest::kChangesFieldNumber, change.size());
+    changes += change;
+  }
+  EXPECT_EQ(audit.describe(wire::CHANGE_NAMES, changes), "\nCHANGE_NAMES\nMOVE from=/a to=/b");
   wire::StatFilesRequest packed;
   for (uint64_t file : {1, 300, 70'000}) packed.add_file_ids(file);
   EXPECT_EQ(audit.describe(wire::STAT_FILES, packed.SerializeAsString()), " file_ids=3");
@@ -513,10 +523,10 @@ TEST(Audit, says_what_was_acted_on) {
   list.add_folders()->set_folder_id(7);
   EXPECT_EQ(audit.describe(wire::LIST_FOLDERS, list.SerializeAsString()), " folders=2 path=/a folder_id=7");
   wire::RevokeTokenRequest revoke;
-  revoke.set_id("5f");
-  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), " token_id=5f");
-  revoke.set_id("hunter2-0123456789ab");
+  revoke.set_id("for-ss1:5f:0123456789ab");
   EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), " token_id=0123456789ab");
+  revoke.set_id(std::string(64, 'a'));
+  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), "");
 }
 
 // A new message whose name does not follow its type's would be audited without its fields.

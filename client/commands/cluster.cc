@@ -57,7 +57,7 @@ std::string summary(const wire::PairStatus& pair) {
   }
   for (const auto& member : pair.members()) {
     std::string what;
-    if (member.given_up()) what = pair.retiring() ? " was given up" : " is to be replaced: start it with an empty folder";
+    if (member.given_up()) what = pair.retiring() ? " was given up" : " was replaced, and has not come with a new folder yet";
     else if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
     else if (member.no_room_to_act()) what = " takes no writes until you make room on its disk, and may alone have what it acknowledged last";
     else if (!member.announcement_refused().empty()) what = " alone has what it acknowledged last, because " + member.announcement_refused();

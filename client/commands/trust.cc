@@ -69,12 +69,13 @@ Task<Status> run_revoke_token(Shell* shell, Command command) {
   wire::RevokeTokenRequest request;
   *request.mutable_request() = shell->session.next_request();
   if (!all) request.set_id(command.arguments[0]);
-  if (const auto token = parse_join_token(request.id())) {
+  if (request.id().contains(':') && !request.id().starts_with("for-")) {  // The token itself, whose secret is not sent.
+    CO_ASSIGN_OR_RETURN(const JoinToken token, parse_join_token(request.id()));
     // In the list, what a token is for stands before its id.
     CO_ASSIGN_OR_RETURN(const auto listed, co_await shell->session.ask<wire::ListTokensReply>(wire::LIST_TOKENS, {}));
-    request.set_id(token->id);
+    request.set_id(token.id);
     for (const auto& one : listed.tokens()) {
-      if (one.id().ends_with(token->id)) request.set_id(one.id());
+      if (one.id().ends_with(token.id)) request.set_id(one.id());
     }
   }
   auto asking = shell->session.ask<wire::Done>(wire::REVOKE_TOKEN, request.SerializeAsString());

@@ -79,12 +79,14 @@ void show_folders(ShownFields& shown, std::string& text, BytesView message) {
   }
 }
 
-// Only its end, the id itself: a secret may have been given by mistake.
+// Without what the token is for, and only if it looks like an id: a secret may have been given by mistake.
 void show_revoked(std::string& text, BytesView message) {
   constexpr size_t kIdSize = 12;
   BytesView id;
   while (const auto again = take_next(message, wire::RevokeTokenRequest::kIdFieldNumber)) id = *again;
-  append_word(text.append(" token_id="), id.empty() ? "all" : id.substr(id.size() - std::min(id.size(), kIdSize)));
+  if (id.empty()) text += " token_id=all";
+  if (const size_t before = id.find_last_of("-:"); before != id.npos) id.remove_prefix(before + 1);
+  if (id.size() == kIdSize) append_word(text.append(" token_id="), id);
 }
 
 // Storage servers know most requests by this number only.
@@ -94,44 +96,48 @@ void show_file(std::string& answer, uint64_t file) { append_number(answer.assign
 // end, its operation first.
 constexpr char kNext = '\n';
 
-template <class Request>
-bool parse_into(Request& request, BytesView message) {
-  return request.ParseFromArray(message.data(), static_cast<int>(message.size()));
-}
-
-template <class Request>
-void show_one(ShownFields& shown, std::string& text, std::string_view operation, const Request& request) {
+// None of these asks a parser, which a stranger's request could keep busy for seconds. False: it is damaged.
+bool show_one(ShownFields& shown, std::string& text, std::string_view operation, const Message& type, BytesView request) {
   text += kNext;
   text += operation;
-  shown.append(text, Request::default_instance(), request.SerializeAsString());
+  return shown.append(text, type, request);
 }
 
-// False: only a parser can tell what it says.
-bool show_puts(ShownFields& shown, std::string& text, BytesView message) {
+bool show_put(ShownFields& shown, std::string& text, BytesView file) {
   using File = wire::PutFilesRequest::File;
-  auto is = [](const std::optional<WireField>& field, int number, WireField::Kind kind) {
-    return field && field->number == number && field->kind == kind;
-  };
-  while (!message.empty()) {
-    auto file = take_field(message);
-    if (is(file, wire::PutFilesRequest::kHashKeyFieldNumber, WireField::Kind::kBytes)) continue;
-    if (!is(file, wire::PutFilesRequest::kFilesFieldNumber, WireField::Kind::kBytes)) return false;
-    BytesView put;
-    uint32_t size = 0;
-    while (!file->bytes.empty()) {
-      const auto field = take_field(file->bytes);
-      if (is(field, File::kSizeFieldNumber, WireField::Kind::kNumber)) size = static_cast<uint32_t>(field->value);
-      else if (is(field, File::kPutFieldNumber, WireField::Kind::kBytes) && put.empty()) put = field->bytes;
-      else if (!is(field, File::kKeptFieldNumber, WireField::Kind::kNumber) && !is(field, File::kKeptHashFieldNumber, WireField::Kind::kBytes))
-        return false;
-    }
-    text += kNext;
-    text += "PUT";
-    if (!shown.append(text, wire::PutRequest::default_instance(), put)) return false;
-    text += " bytes=";
-    append_number(text, size);
+  BytesView put;
+  Bytes merged;
+  uint32_t size = 0;
+  while (const auto field = take_field(file)) {
+    if (field->number == File::kSizeFieldNumber && field->kind == WireField::Kind::kNumber) size = static_cast<uint32_t>(field->value);
+    if (field->number != File::kPutFieldNumber || field->kind != WireField::Kind::kBytes) continue;
+    if (!put.empty() && merged.empty()) merged = put;
+    put = put.empty() ? field->bytes : merged.append(field->bytes);
   }
+  if (!file.empty() || !show_one(shown, text, "PUT", wire::PutRequest::default_instance(), put)) return false;
+  append_number(text.append(" bytes="), size);
   return true;
+}
+
+// Of several kinds the last one counts.
+bool show_change(ShownFields& shown, std::string& text, BytesView change) {
+  using Change = wire::ChangeNamesRequest::Change;
+  static constexpr std::pair<int, uint16_t> kKinds[] = {{Change::kCreateFolderFieldNumber, wire::CREATE_FOLDER},
+                                                        {Change::kCreateLinkFieldNumber, wire::CREATE_LINK},
+                                                        {Change::kSetAttributesFieldNumber, wire::SET_ATTRIBUTES},
+                                                        {Change::kRemoveFieldNumber, wire::REMOVE},
+                                                        {Change::kMoveFieldNumber, wire::MOVE}};
+  uint16_t type = 0;
+  Bytes merged;
+  while (const auto field = take_field(change)) {
+    const auto* kind = std::ranges::find(kKinds, field->number, &std::pair<int, uint16_t>::first);
+    if (kind == std::end(kKinds) || field->kind != WireField::Kind::kBytes) continue;
+    if (std::exchange(type, kind->second) != kind->second) merged.clear();
+    merged += field->bytes;
+  }
+  // One of no kind has its line too, so that each result stands beside its own request.
+  if (type == 0) (text += kNext) += "CHANGE_NAMES";
+  return change.empty() && (type == 0 || show_one(shown, text, request_name(type), *request_prototype(type), merged));
 }
 
 // Then it is refused as a whole, and has one line.
@@ -142,38 +148,21 @@ bool is_too_many(BytesView message, int items) {
 }
 
 // Empty: damaged.
-std::string describe_many(ShownFields& shown, uint16_t type, BytesView message) {
+std::string describe_many(ShownFields& shown, uint16_t type, BytesView message, int items) {
   std::string text;
-  if (type == wire::LOCATE_FILES) {
-    wire::LocateFilesRequest request;
-    if (!parse_into(request, message)) return text;
-    for (const std::string& path : request.paths()) {
-      text += kNext;
-      text += "LOCATE path=";
-      append_word(text, path);
-      text += " create=IF_MISSING";
-    }
-  } else if (type == wire::PUT_FILES) {
-    if (show_puts(shown, text, message)) return text;
-    text.clear();
-    wire::PutFilesRequest request;
-    if (!parse_into(request, message)) return text;
-    request.DiscardUnknownFields();
-    show_puts(shown, text, request.SerializeAsString());
-  } else if (type == wire::READ_FILES) {
-    for (const auto& read : parse_reads(message).value_or(std::vector<wire::ReadRequest>())) show_one(shown, text, "READ", read);
-  } else {
-    wire::ChangeNamesRequest request;
-    if (!parse_into(request, message)) return text;
-    for (const auto& one : request.changes()) {
-      if (one.has_create_folder()) show_one(shown, text, "CREATE_FOLDER", one.create_folder());
-      if (one.has_create_link()) show_one(shown, text, "CREATE_LINK", one.create_link());
-      if (one.has_set_attributes()) show_one(shown, text, "SET_ATTRIBUTES", one.set_attributes());
-      if (one.has_remove()) show_one(shown, text, "REMOVE", one.remove());
-      if (one.has_move()) show_one(shown, text, "MOVE", one.move());
-    }
+  if (type == wire::READ_FILES) {
+    for (const auto& read : parse_reads(message).value_or(std::vector<wire::ReadRequest>()))
+      show_one(shown, text, "READ", wire::ReadRequest::default_instance(), read.SerializeAsString());
+    return text;
   }
-  return text;
+  while (const auto item = take_next(message, items)) {
+    if (type == wire::PUT_FILES && !show_put(shown, text, *item)) return {};
+    if (type == wire::CHANGE_NAMES && !show_change(shown, text, *item)) return {};
+    if (type != wire::LOCATE_FILES) continue;
+    append_word((text += kNext) += "LOCATE path=", *item);
+    text += " create=IF_MISSING";
+  }
+  return message.empty() ? text : std::string();
 }
 
 // `list`: the field of the reply that has one `Each` for each.
@@ -225,7 +214,7 @@ std::string Audit::describe(uint16_t type, BytesView message) {
   std::string text;
   if (type == wire::RAFT) return text;
   if (const auto batch = batch_of(type); batch && !is_too_many(message, batch->asked)) {
-    text = describe_many(shown_, type, message);
+    text = describe_many(shown_, type, message, batch->asked);
     return text.empty() && !message.empty() ? " (damaged)" : text;
   }
   const Message* prototype = request_prototype(type);

@@ -17,7 +17,7 @@ struct WireField {
   BytesView bytes;  // Text, a message, or packed numbers.
 };
 
-// Takes it off the front. Nothing: `message` is empty, or damaged there.
+// Takes it off the front. Nothing: `message` is empty, or damaged there. A group is one field, of kOther.
 std::optional<WireField> take_field(BytesView& message);
 
 // The first of that number, in a message of our own; an empty one if there is none.
