@@ -301,8 +301,7 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   std::vector<Wanted> left;
   std::map<uint64_t, Wanted> came;  // If it fits: what is left of each.
   Enclosures enclosed;
-  const bool comes_short =
-      std::ranges::count(fetched.files(), wire::FetchedFile::NOT_YET, &wire::FetchedFile::outcome) > 0;
+  bool comes_short = false;
   for (size_t i = 0; i < wanted->size(); ++i) {
     Wanted file = (*wanted)[i];
     auto& got = *fetched.mutable_files(static_cast<int>(i));
@@ -311,6 +310,7 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
       left.push_back(file);
       continue;
     }
+    comes_short |= in_part;
     if (!in_part && got.outcome() != wire::FetchedFile::OK && file.from) {
       // What the target has is not in the source's line any more: all of it once again.
       file.from = {};
