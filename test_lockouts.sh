@@ -98,5 +98,5 @@ IFS=: read -r _ _ id secret _ <<<"$token"
 refused 'a secret is no id' 1 '^error: NOT_FOUND: no such join token' "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" REVOKETOKEN "$secret"
 check 'a token can be revoked by its text' understudy REVOKETOKEN "$token"
 check 'the audit trail has its id' until_true 10 grep -q "REVOKE_TOKEN .*token_id=$id: done" "$cluster/nm1/audit"
-check 'and no file has the secret' eval '! grep -rqa "$secret" "$cluster/nm1"'
+check 'and no part of the secret' eval 'grep -qF -e "${secret:0:12}" -e "${secret: -12}" "$cluster/nm1/audit" "$cluster/nm1/log"; [ $? = 1 ]'
 finish

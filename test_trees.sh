@@ -158,7 +158,7 @@ by_user mkdir long
 at_the_bottom 'touch old'
 check 'a tree of 5,000 bytes of depth' understudy PUT -r long /long
 at_the_bottom 'rm old'
-check 'loses what has gone' grep -q '"removed":1' <(understudy --json SYNC --delete long /long 2>&1)
+check 'loses what has gone' grep -q '"failed":0,.*"removed":1,' <(understudy --json SYNC --delete long /long 2>&1)
 
 # ---- One bad entry.
 by_user chmod 000 in/sub/deep/file

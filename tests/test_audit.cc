@@ -479,54 +479,51 @@ TEST(Audit, shows_of_any_order_of_fields_what_a_parser_finds) {
   EXPECT_GT(compared, 5000);
 }
 
-TEST(Audit, a_batch_that_no_server_takes_has_one_line) {
+std::string described(uint16_t type, const google::protobuf::Message& request) {
   UvRuntime runtime;
   Lines lines;
-  Audit audit(runtime.env(), &lines, false);
+  return Audit(runtime.env(), &lines, false).describe(type, request.SerializeAsString());
+}
+
+TEST(Audit, a_batch_that_no_server_takes_has_one_line) {
   wire::LocateFilesRequest paths;
   for (int i = 0; i < 1000; ++i) paths.add_paths("/a");
-  EXPECT_EQ(std::ranges::count(audit.describe(wire::LOCATE_FILES, paths.SerializeAsString()), '\n'), 1000);
+  EXPECT_EQ(std::ranges::count(described(wire::LOCATE_FILES, paths), '\n'), 1000);
   paths.add_paths("/a");
-  EXPECT_EQ(audit.describe(wire::LOCATE_FILES, paths.SerializeAsString()), " paths=1001");
+  EXPECT_EQ(described(wire::LOCATE_FILES, paths), " paths=1001");
 }
 
 TEST(Audit, nothing_is_hidden_behind_what_is_long) {
-  UvRuntime runtime;
-  Lines lines;
-  Audit audit(runtime.env(), &lines, false);
   wire::MoveRequest move;
   move.set_from(std::string(8000, '/') + "secret");
   move.set_to("/public");
-  EXPECT_THAT(audit.describe(wire::MOVE, move.SerializeAsString()), testing::EndsWith("/secret to=/public"));
+  EXPECT_THAT(described(wire::MOVE, move), testing::EndsWith("/secret to=/public"));
   wire::SetGroupRequest group;
   group.set_group("staff");
   for (int i = 0; i < 200'000; ++i) group.add_add("ann");
   group.add_add("eve");
-  EXPECT_EQ(audit.describe(wire::SET_GROUP, group.SerializeAsString()), " group=staff add=200001 added=ann added=eve");
+  EXPECT_EQ(described(wire::SET_GROUP, group), " group=staff add=200001 added=ann added=eve");
 }
 
 TEST(Audit, says_what_was_acted_on) {
-  UvRuntime runtime;
-  Lines lines;
-  Audit audit(runtime.env(), &lines, false);
   wire::ChangeNameNodesRequest members;
   members.set_remove("nm2");
-  EXPECT_EQ(audit.describe(wire::CHANGE_NAME_NODES, members.SerializeAsString()), " remove=nm2");
+  EXPECT_EQ(described(wire::CHANGE_NAME_NODES, members), " remove=nm2");
   wire::CreateLinkRequest link;
   link.set_target("../a");
-  EXPECT_EQ(audit.describe(wire::CREATE_LINK, link.SerializeAsString()), " target=../a");
+  EXPECT_EQ(described(wire::CREATE_LINK, link), " target=../a");
   wire::SetModeRequest mode;
   mode.set_mode(0755);
-  EXPECT_EQ(audit.describe(wire::SET_MODE, mode.SerializeAsString()), " mode=755");
+  EXPECT_EQ(described(wire::SET_MODE, mode), " mode=755");
   wire::ListFoldersRequest list;
   list.add_folders()->set_path("/a");
   list.add_folders()->set_folder_id(7);
-  EXPECT_EQ(audit.describe(wire::LIST_FOLDERS, list.SerializeAsString()), " folders=2 path=/a folder_id=7");
+  EXPECT_EQ(described(wire::LIST_FOLDERS, list), " folders=2 path=/a folder_id=7");
   wire::RevokeTokenRequest revoke;
   revoke.set_id("for-ss1:5f:0123456789ab");
-  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), " token_id=0123456789ab");
+  EXPECT_EQ(described(wire::REVOKE_TOKEN, revoke), " token_id=0123456789ab");
   revoke.set_id(std::string(64, 'a'));
-  EXPECT_EQ(audit.describe(wire::REVOKE_TOKEN, revoke.SerializeAsString()), "");
+  EXPECT_EQ(described(wire::REVOKE_TOKEN, revoke), "");
 }
 
 // A new message whose name does not follow its type's would be audited without its fields.

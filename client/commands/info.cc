@@ -74,6 +74,7 @@ std::vector<std::string> access_lines(const wire::ExplainReply& reply, const std
 
 void show_folder(Shell* shell, const std::string& path, const wire::Location& location, const wire::ExplainReply& reply) {
   const wire::NameRecord& name = location.name();
+  const std::string& place = reply.location().place();
   if (shell->out.json()) {
     Json object;
     object.text("path", path).text("kind", location.kind() == wire::KIND_LINK ? "link" : "folder").text("owner", name.owner());
@@ -82,7 +83,7 @@ void show_folder(Shell* shell, const std::string& path, const wire::Location& lo
     object.texts("writers", {reply.location().name().writers().begin(), reply.location().name().writers().end()});
     object.list("access", access_objects(reply));
     object.text("durability", durability_name(location.durability())).text("durability_from", location.durability_from());
-    if (!location.place().empty()) object.text("place", location.place());
+    if (!place.empty()) object.text("place", place);
     shell->out.object(object);
     return;
   }
@@ -90,7 +91,7 @@ void show_folder(Shell* shell, const std::string& path, const wire::Location& lo
   line("path", printable_whole(path) + (path == "/" ? "" : "/"));
   line("owner", name.owner().empty() ? "the administrators" : name.owner());
   line("durability", durability_text(location));
-  if (!location.place().empty()) line("place", "new files go to " + printable(location.place()));
+  if (!place.empty()) line("place", "new files go to " + printable(place));
   const std::vector<std::string> access = access_lines(reply, path);
   line("access", access.empty() ? (path == "/" ? "everybody may make names in it" : "owner only") : access.front());
   for (size_t i = 1; i < access.size(); ++i) line("", access[i]);

@@ -33,7 +33,7 @@ void match_by_ending(size_t names, BothUnmatched& left, std::vector<RenameGuess>
   };
   for (auto& side : left) {
     for (Unmatched& one : side) one.ending = ending_of(one.file->path, names);
-    if (!std::ranges::is_sorted(side, {}, order)) std::ranges::sort(side, {}, order);
+    std::ranges::sort(side, {}, order);
   }
   auto from = left[0].begin(), to = left[1].begin();
   while (from != left[0].end() && to != left[1].end()) {

@@ -288,6 +288,8 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
   }
   CO_RETURN_IF_ERROR(catalogue_->check_right(*node, request.path(), user, Right::kRead));
   *reply.mutable_location() = names_->location(*node, user);
+  const Pair* place = node->kind == NodeKind::kFolder ? catalogue_->pair(catalogue_->wanted_place(node->id)) : nullptr;
+  if (place != nullptr) reply.mutable_location()->set_place(place->name);
   auto& name = *reply.mutable_location()->mutable_name();
   name.clear_readers();
   name.clear_writers();

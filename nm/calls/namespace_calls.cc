@@ -83,9 +83,6 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
   FileId set_at = kNoFile;
   location.set_durability(durability_for(node, &set_at));
   if (set_at != kNoFile) location.set_durability_from(catalogue_->path_of(set_at).value_or(""));
-  if (node.kind == NodeKind::kFolder) {
-    if (const Pair* place = catalogue_->pair(catalogue_->wanted_place(node.id))) location.set_place(place->name);
-  }
   if (node.kind != NodeKind::kFile) return location;
   put_halves(node.pair, &location);
   const auto [pair, acting, other] = catalogue_->halves(node.pair);

@@ -190,7 +190,7 @@ Result<bool> IndexDb::has_chunk(FileId file) {
   return any.bind(number(file)).step();
 }
 
-// The file's own row is read and written once, however many versions go.
+// A moved file has hundreds of versions in one record, so its own row is not touched for each.
 Status IndexDb::trim_file(const TrimRow& trim) {
   const auto own_name = std::ranges::find(trim.names, trim.file, &NameRow::object);
   // With its own name goes the last of a file that is another pair's now.
