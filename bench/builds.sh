@@ -5,10 +5,12 @@
 # OPERATIONS (default "put overwrite delete read-once stat-once"), beside sync puts and whole commands.  More in conditions.sh.
 # COLD_FILES: also reads from among so many files whose contents are not in the page cache.
 # TREE_FILES: also GIVE -r, SYNC --renames and PURGE of a tree of so many small files, until both halves know; each file is an operation.
+# LOGINS: also so many PUTs that start together, with a password and no token.
 set -euo pipefail
 [ $# = 1 ] && [ -x "$1/understudy-bench" ] || { echo "error: use: $0 FOLDER, a folder with other programs" >&2; exit 2; }
 . "$(dirname "${BASH_SOURCE[0]}")/ratios.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/../scripts/drill.sh"
+password='a long enough password'
 builds=("$bin" "$(cd "$1" && pwd)")
 trap 'stop_all || true; rm -rf "$folder"' EXIT
 . "$(dirname "${BASH_SOURCE[0]}")/conditions.sh"
@@ -23,6 +25,11 @@ rate_of() { # NAME OPERATIONS COMMAND…
 commands() {
   local n
   for ((n = 0; n < $1; n++)); do understudy -q PUT "$0" "/command$n"; done
+}
+
+logins() {
+  seq "$1" | UNDERSTUDY_PASSWORD=$password \
+    xargs -P "$1" -I N "$bin/understudy" --data "$cluster" --user jobs -q PUT "$0" /jobN
 }
 
 on_both() { understudy -q "$@" && understudy -q WAIT; }
@@ -42,7 +49,7 @@ whole_tree() {
   mv "$folder/tree/here" "$folder/tree/there"
   rate_of rename "$TREE_FILES" on_both SYNC --renames --delete "$folder/tree" /tree
   mv "$folder/tree/there" "$folder/tree/here"
-  UNDERSTUDY_NEW_PASSWORD='a long enough password' understudy -q ADDUSER heir
+  UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER heir
   rate_of give "$TREE_FILES" on_both GIVE -r /tree heir
   on_both DELETEFOLDER -r /tree
   rate_of purge "$TREE_FILES" on_both PURGE -a
@@ -70,6 +77,7 @@ for ((round = 0; round < ${ROUNDS:-7}; round++)); do
     [ -z "${CLIENTS-1}" ] || rate_of command 100 commands 100 >>"$cluster.json"
     [ "${BIG_MIB:-}" = 0 ] || measure --clients 1 --big-bytes $((${BIG_MIB:-256} << 20)) big |
       sed -n '/"op":"big/s/"mib_per_s"/"clients":1,"ops_per_s"/p' >>"$cluster.json"
+    [ -z "${LOGINS:-}" ] || { UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER jobs && rate_of login "$LOGINS" logins "$LOGINS"; } >>"$cluster.json"
     [ -z "${COLD_FILES:-}" ] || cold_reads >>"$cluster.json"
     [ -z "${TREE_FILES:-}" ] || whole_tree >>"$cluster.json"
     understudy down >&2

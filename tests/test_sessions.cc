@@ -80,6 +80,9 @@ class SessionsTest : public CatalogueTest, public Proposer {
     world_.run_for(1ms);
     return attempt;
   }
+  void log_in_from_hosts(int hosts) {
+    for (int i = 0; i < hosts; ++i) log_in("right-right", "host" + std::to_string(i));
+  }
   void end_hashes() {
     while (workers_.running() > 0) {
       workers_.end_all();
@@ -101,10 +104,34 @@ class SessionsTest : public CatalogueTest, public Proposer {
 };
 
 TEST_F(SessionsTest, AsManyAreHashedAtOnceAsThereAreProcessors) {
-  for (int i = 0; i < 10; ++i) log_in("right-right");
+  log_in_from_hosts(10);
   EXPECT_EQ(workers_.running(), 2u);
   end_hashes();
   EXPECT_EQ(said("in"), 10u);
+}
+
+TEST_F(SessionsTest, JobsThatStartTogetherShareTheirHashes) {
+  for (int i = 0; i < 200; ++i) log_in("right-right");
+  for (int i = 0; i < 100; ++i) log_in("old-password");
+  end_hashes();
+  EXPECT_EQ(said("in"), 200u);
+  EXPECT_EQ(said("UNAUTHENTICATED: wrong user or password"), 100u);
+  EXPECT_EQ(workers_.begun, 4u);
+  log_in("right-right");
+  EXPECT_EQ(workers_.begun, 5u);
+}
+
+TEST_F(SessionsTest, AHashThatIsSharedLetsNobodyGuessWhoIsHeldUp) {
+  for (uint32_t i = 1; i < LoginThrottle::kGuessesAtOnce; ++i) {
+    log_in("guess-" + std::to_string(i));
+    end_hashes();
+  }
+  log_in("the last guess");
+  auto first = log_in("right-right");
+  auto second = log_in("right-right");
+  end_hashes();
+  EXPECT_EQ(first->said(), "in");
+  EXPECT_EQ(second->said(), "come again");
 }
 
 TEST_F(SessionsTest, APasswordThatWasSetMeanwhileIsNotSetBack) {
@@ -117,14 +144,14 @@ TEST_F(SessionsTest, APasswordThatWasSetMeanwhileIsNotSetBack) {
 }
 
 TEST_F(SessionsTest, NothingIsHashedForWhoHasLeft) {
-  for (int i = 0; i < 10; ++i) log_in("right-right");
+  log_in_from_hosts(10);
   for (Attempt& attempt : attempts_) attempt.left = true;
   end_hashes();
   EXPECT_EQ(workers_.begun, 2u);
 }
 
 TEST_F(SessionsTest, WhenTheQueueIsLongTheNextAreGivenATurnEach) {
-  for (int i = 0; i < 60; ++i) log_in("right-right");
+  log_in_from_hosts(60);
   std::set<int64_t> turns;
   for (const Attempt& attempt : attempts_) {
     if (attempt.said() == "come again") turns.insert((*attempt.reply)->retry_after_ms());
@@ -136,7 +163,7 @@ TEST_F(SessionsTest, WhenTheQueueIsLongTheNextAreGivenATurnEach) {
 }
 
 TEST_F(SessionsTest, NoTurnIsFurtherAwayThanAClientWaits) {
-  for (int i = 0; i < 1000; ++i) log_in("right-right");
+  log_in_from_hosts(1000);
   for (const Attempt& attempt : attempts_) {
     if (attempt.said() == "come again") ASSERT_LT((*attempt.reply)->retry_after_ms(), 25'000);
   }
@@ -148,7 +175,7 @@ Task<void> check(Sessions* sessions, std::optional<Status>* checked) {
 }
 
 TEST_F(SessionsTest, WhoChangesAPasswordWaitsForATurn) {
-  for (int i = 0; i < 60; ++i) log_in("right-right");
+  log_in_from_hosts(60);
   std::optional<Status> checked;
   tasks_.spawn(check(sessions_.get(), &checked));
   world_.run_for(1ms);

@@ -206,21 +206,30 @@ Task<Result<Sessions::Checked>> Sessions::try_password(std::string user, std::st
   auto hashing = std::make_shared<Hashing>();
   hashing->password = std::move(password);
   if (!known || !hashing->hash.ParseFromString(known->password) || hashing->hash.hash().empty()) hashing->hash = no_password();
+  // Of one guesser only: the length of the queue is to tell nobody whether another's password is the same.
+  EqualTries::Try equal(&equal_tries_, guess + who);
   {
-    Waiting waiting(&hashes_waiting_);
+    std::optional<Waiting> waiting;
+    if (equal.under_way() <= options_.hashes_at_once) waiting.emplace(&hashes_waiting_);
     co_await hashing_.acquire(1);
   }
   SemaphoreTurn turn(&hashing_);
   if (from.has_left && from.has_left()) co_return fail(Code::kUnavailable, "who asked has left");
+  if (throttle_.is_known_wrong(guess)) co_return std::unexpected(wrong);
   // Asked when it is about to be tried: so those who come at once are counted too.
   if (Duration wait = throttle_.wait(who, env_.clock.now()); wait > Duration::zero()) {
     co_return Checked{wait, fmt::format("too many wrong passwords from {}; try again in {} s", who, seconds_of(wait))};
   }
+  // Only here, where a wrong one would be counted.
+  if (equal.is_right()) co_return Checked{};
   const Instant began = env_.clock.now();
   auto done = env_.workers.run([hashing] { hashing->matches = password_matches(hashing->hash, hashing->password); });
   co_await done;
   hash_time_ = (3 * hash_time_ + (env_.clock.now() - began)) / 4;
-  if (hashing->matches) co_return Checked{};
+  if (hashing->matches) {
+    equal.found_right();
+    co_return Checked{};
+  }
   throttle_.failed(who, guess, env_.clock.now());
   co_return std::unexpected(wrong);
 }

@@ -17,6 +17,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/identity.pb.h"
+#include "nm/core/equal_tries.h"
 #include "nm/core/login_throttle.h"
 #include "nm/catalogue/proposer.h"
 
@@ -107,6 +108,7 @@ class Sessions {
   KeyRing keys_{"understudy session"};
   uint64_t keys_looked_at_ = 0;
   LoginThrottle throttle_;
+  EqualTries equal_tries_;
   HmacKey guesses_;  // Of this process alone.
   Semaphore hashing_;
   uint32_t hashes_waiting_ = 0;
