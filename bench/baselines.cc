@@ -157,15 +157,18 @@ void make_file(const std::string& path, uint64_t size_bytes) {
   CHECK(std::fflush(file) == 0 && fsync(fileno(file)) == 0 && std::fclose(file) == 0);
 }
 
+// On btrfs and XFS a plain cp copies nothing.
+constexpr const char* kCopy = "cp --reflink=never";
+
 double copy_twice_seconds(const std::string& path) {
-  double seconds = seconds_of(fmt::format("cp '{0}' '{0}.1' && cp '{0}' '{0}.2' && sync '{0}.1' '{0}.2'", path));
+  double seconds = seconds_of(fmt::format("{1} '{0}' '{0}.1' && {1} '{0}' '{0}.2' && sync '{0}.1' '{0}.2'", path, kCopy));
   std::filesystem::remove(path + ".1");
   std::filesystem::remove(path + ".2");
   return seconds;
 }
 
 double copy_seconds(const std::string& path) {
-  double seconds = seconds_of(fmt::format("cp '{0}' '{0}.1' && sync '{0}.1'", path));
+  double seconds = seconds_of(fmt::format("{1} '{0}' '{0}.1' && sync '{0}.1'", path, kCopy));
   std::filesystem::remove(path + ".1");
   return seconds;
 }
