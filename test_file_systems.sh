@@ -57,6 +57,7 @@ fi
 if plug_in btrfs 320M; then
   cluster=$disk/cluster
   check 'a cluster starts on btrfs' understudy up
+  check 'with no zeros ahead, which would keep their space' test "$(cat "$cluster"/nm1/raft/log/* | wc -c)" -lt 100000
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
   check 'no server maps a file of it for writing' maps_nothing
   check 'a backup is made' understudy BACKUP "$disk/backup"
@@ -80,6 +81,10 @@ if plug_in xfs 400M; then
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
   check 'on both halves' understudy WAIT
   check 'with a reserve' until_true 30 reserve_is_whole
+  has_its_place() { local extents; extents=$(filefrag -v "$1") && [[ $extents == *'last,'* && $extents != *delalloc* ]]; }
+  echo old >"$disk/fetched"
+  check 'a GET replaces a file there' understudy GET /tree/1 "$disk/fetched"
+  check 'whose bytes do not wait in memory behind its name' has_its_place "$disk/fetched"
   understudy down >/dev/null 2>&1
   leave_free 45000000
   check 'it starts with less room than a reserve takes' understudy up --reserve 48MiB

@@ -45,7 +45,7 @@ LIST
 [ "${FOR:-}" = programs ] || packages="$packages $for_tests"
 
 # Other file systems for test_file_systems.sh, where it can mount them.
-[ "${FOR:-}" = programs ] || [ ! -w /dev/loop-control ] || packages="$packages btrfs-progs xfsprogs exfatprogs exfat-fuse"
+[ "${FOR:-}" = programs ] || [ ! -w /dev/loop-control ] || packages="$packages btrfs-progs e2fsprogs xfsprogs exfatprogs exfat-fuse"
 
 debian=$(. /etc/os-release 2>/dev/null; echo "${VERSION_ID:-}")
 # The HTTP parser: Debian 12 has it as C sources only.

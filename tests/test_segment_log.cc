@@ -149,10 +149,11 @@ class MemoryDisk : public Disk {
   Status make_link(const std::string&, const std::string&) override { return {}; }
   Status set_attributes(const std::string&, uint32_t, WallTime) override { return {}; }
   Result<std::unique_ptr<FileLock>> lock(const std::string&) override { return fail(Code::kInternal, ""); }
-  Result<DiskSpace> space(const std::string&) override { return DiskSpace{1 << 30, 1 << 30}; }
+  Result<DiskSpace> space(const std::string&) override { return DiskSpace{1 << 30, 1 << 30, false, copies_on_write}; }
 
   std::map<std::string, MemoryFile> files_;
   uint64_t capacity = UINT64_MAX;
+  bool copies_on_write = false;
   int syncs = 0;
   bool fail_sync = false;
   std::pair<uint64_t, uint64_t> unreadable;  // Of each file, from there to there.
@@ -309,6 +310,13 @@ TEST_F(SegmentLogTest, SmallRecordsTakeThePlaceOfZeros) {
   ASSERT_TRUE(open());
   EXPECT_EQ(replayed_.size(), records);
   EXPECT_EQ(disk_.files_[path].content.size(), number(small_end));
+}
+
+TEST_F(SegmentLogTest, NoZerosWhereNothingCanTakeTheirPlace) {
+  disk_.copies_on_write = true;
+  ASSERT_TRUE(open());
+  put("one");
+  EXPECT_EQ(disk_.files_.begin()->second.content.size(), number(log_->end()));
 }
 
 TEST_F(SegmentLogTest, ZerosAreNotWhatFillsADisk) {

@@ -2,9 +2,11 @@
 // and is made again; with the power going at every point of it.
 #include "common/env/space_reserve.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <filesystem>
+#include <fstream>
 
 #include "common/uv/uv_runtime.h"
 #include "tests/away_partner.h"
@@ -202,5 +204,25 @@ TEST(SpaceReserveOnDisk, EveryByteHasItsPlace) {
   std::filesystem::remove_all(folder);
 }
 
+bool allocates_holes = false;
+
+TEST(SpaceReserveOnDisk, WhereAllocatingMakesHolesItIsFilledWithWhatDoesNotCompress) {
+  const std::string path = testing::TempDir() + "/reserve-of-holes-" + std::to_string(getpid());
+  UvRuntime runtime;
+  allocates_holes = true;
+  for (const int size : {1 << 20, 3 << 20}) EXPECT_TRUE(runtime.env().disk.allocate(path, size));
+  allocates_holes = false;
+  std::ifstream file(path);
+  const Bytes bytes{std::istreambuf_iterator<char>(file), {}};
+  EXPECT_EQ(bytes.size(), 3u << 20);
+  EXPECT_LT(std::ranges::count(bytes, '\0'), 20'000);
+  std::filesystem::remove(path);
+}
+
 }  // namespace
 }  // namespace understudy
+
+// In the place of the C library's: it can do as ZFS does.
+extern "C" int fallocate(int file, int mode, off_t from, off_t size) {
+  return understudy::allocates_holes ? ftruncate(file, from + size) : fallocate64(file, mode, from, size);
+}

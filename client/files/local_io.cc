@@ -271,16 +271,18 @@ Status FileSink::restart() {
 Status FileSink::finish(Attributes attributes) {
   if (Status whole = ends_in_hole_ ? file_->truncate(size_) : Status{}; !whole) return by_final_name(std::move(whole).error(), temporary_, name_);
   if (Status written = file_->check_written(); !written) return by_final_name(std::move(written).error(), temporary_, name_);
+  const auto before = folder_->info(name_);
+  const bool replaces = before && before->kind == FileInfo::Kind::kFile;
+  // Else XFS has the new name long before the bytes, and a power cut leaves neither the old file nor the new.
+  if (replaces) file_->begin_write_back();
   if (attributes.mode) {
     *attributes.mode &= kModeTaken;
   } else {
-    auto before = folder_->info(name_);
-    const bool replaces = before && before->kind == FileInfo::Kind::kFile;
     attributes.mode = replaces ? before->mode & kModeTaken : folders_of(env_).usual_mode();
   }
   // A file system that keeps no modes keeps the content all the same.
   auto set = file_->set_attributes(attributes);
-  RETURN_IF_ERROR(clear_the_way(*folder_, name_));
+  if (before && !replaces) RETURN_IF_ERROR(clear_the_way(*folder_, name_));
   RETURN_IF_ERROR(folder_->rename(temporary_, *folder_, name_));
   file_.reset();
   if (set) return {};

@@ -154,7 +154,8 @@ struct FileInfo {
 struct DiskSpace {
   uint64_t free_bytes = 0;
   uint64_t total_bytes = 0;
-  bool out_of_inodes = false;  // Files can grow, but none can be made.
+  bool out_of_inodes = false;    // Files can grow, but none can be made.
+  bool copies_on_write = false;  // What is written over gets a new place.
 };
 
 // Space that a process keeps to itself on its disk, for what must go on when others have filled it

@@ -6,7 +6,7 @@
 // something is drawn, nothing is to be taken that only needs space: content waits until the reserve is
 // whole again, and it comes first when there is room.
 //
-// The file is called `reserve`, its bytes are zeros and mean nothing: if it is removed, it is made
+// The file is called `reserve`, its bytes mean nothing: if it is removed, it is made
 // again. One to a process, on the disk of its data folder.
 #pragma once
 

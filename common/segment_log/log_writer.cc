@@ -248,7 +248,7 @@ uint64_t LogWriter::zeros_behind(Lsn base) {
                      std::ranges::none_of(writing_, [](const Pending& record) { return record.body.size() > kCopyMax; });
   if (!small || written_ > 0 || !ahead_.empty() || end <= prepared_ || end >= limit || unprepared_ == base) return 0;
   auto space = env_.disk.space(files_->folder());
-  if (!space || space->free_bytes < options_.free_bytes_min + kPreparedShare * options_.prepared_bytes) return 0;
+  if (!space || space->copies_on_write || space->free_bytes < options_.free_bytes_min + kPreparedShare * options_.prepared_bytes) return 0;
   return std::min(options_.prepared_bytes, number(limit) - number(end));
 }
 

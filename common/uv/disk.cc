@@ -2,20 +2,23 @@
 // loop; other reads, writes and syncs on the thread pool, with buffers of their own.
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/file.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <climits>
+#include <random>
 
 #include "common/env/direct_io.h"
 #include "common/env/direct_read.h"
 #include "common/env/env_util.h"
+#include "common/env/file_system_types.h"
 #include "common/uv/direct_run.h"
 #include "common/uv/disk_parts.h"
 #include "common/uv/long_path.h"
@@ -24,7 +27,14 @@ namespace understudy {
 namespace {
 
 // A file system that makes them as it goes counts none.
-bool is_out_of_inodes(const struct statvfs& about) { return about.f_files > 0 && about.f_favail == 0; }
+bool is_out_of_inodes(const struct statfs& about) { return about.f_files > 0 && about.f_ffree == 0; }
+
+bool copies_on_write(const struct statfs& about) {
+  const auto type = static_cast<uint32_t>(about.f_type);
+  return type == BTRFS_SUPER_MAGIC || type == kZfsType || type == kBcachefsType;
+}
+
+uint64_t bytes_of(uint64_t blocks, const struct statfs& about) { return blocks * static_cast<uint64_t>(about.f_frsize); }
 
 // The code of a failed call on bytes of an open file.
 Code bytes_code(int error_number) {
@@ -219,6 +229,8 @@ class UvFile final : public LocalFile, public DirectIo {
     return {};
   }
 
+  void begin_write_back() override { (void)sync_file_range(file_->number, 0, 0, SYNC_FILE_RANGE_WRITE); }
+
   bool has_other_names() const override {
     struct stat about;
     return fstat(file_->number, &about) != 0 || about.st_nlink != 1;
@@ -395,28 +407,30 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
     struct stat about;
     const off_t from = fstat(number, &about) == 0 && about.st_blocks * 512 >= about.st_size ? about.st_size : 0;
     const off_t more = static_cast<off_t>(size) - from;
-    if (more > 0 && retried([&] { return fallocate(number, 0, from, more); }) != 0) {
-      if (errno != EOPNOTSUPP && errno != ENOSYS) return bytes_error(path + ": allocating", errno);
-      RETURN_IF_ERROR(fill_up(file, size));
-    }
+    const bool allocated = more <= 0 || retried([&] { return fallocate(number, 0, from, more); }) == 0;
+    if (!allocated && errno != EOPNOTSUPP && errno != ENOSYS) return bytes_error(path + ": allocating", errno);
+    // ZFS says yes, and makes a hole.
+    if (fstat(number, &about) != 0) return bytes_error(path, errno);
+    if (!allocated || static_cast<uint64_t>(about.st_blocks) * 512 < size) RETURN_IF_ERROR(fill_up(file, size));
     if (retried([&] { return fsync(number); }) != 0) return sync_error(path, errno);
     return {};
   }
 
   Result<DiskSpace> space(const std::string& folder) override {
-    struct statvfs about;
-    if (statvfs(folder.c_str(), &about) != 0) return name_error(folder, errno);
-    return DiskSpace{uint64_t{about.f_bavail} * about.f_frsize, uint64_t{about.f_blocks} * about.f_frsize, is_out_of_inodes(about)};
+    struct statfs about;
+    if (statfs(folder.c_str(), &about) != 0) return name_error(folder, errno);
+    return DiskSpace{bytes_of(about.f_bavail, about), bytes_of(about.f_blocks, about), is_out_of_inodes(about), copies_on_write(about)};
   }
 
  private:
-  // A file system that cannot allocate takes zeros.
+  // From its first hole on. Not with zeros: a file system that compresses would keep none.
   static Status fill_up(const Descriptor& file, uint64_t size) {
-    struct stat about;
-    if (fstat(file.number, &about) != 0) return bytes_error(file.path, errno);
-    const Bytes zeros(1 << 20, '\0');
-    for (uint64_t at = static_cast<uint64_t>(about.st_size); at < size;) {
-      ssize_t taken = retried([&] { return pwrite(file.number, zeros.data(), std::min<uint64_t>(zeros.size(), size - at), static_cast<off_t>(at)); });
+    std::vector<uint64_t> noise(128 << 10);
+    std::mt19937_64 random(std::random_device{}());
+    for (uint64_t at = static_cast<uint64_t>(std::max<off_t>(lseek(file.number, 0, SEEK_HOLE), 0)); at < size;) {
+      std::ranges::generate(noise, std::ref(random));
+      const uint64_t piece = std::min<uint64_t>(noise.size() * sizeof(uint64_t), size - at);
+      ssize_t taken = retried([&] { return pwrite(file.number, noise.data(), piece, static_cast<off_t>(at)); });
       if (taken <= 0) return bytes_error(file.path + ": filling", taken == 0 ? ENOSPC : errno);
       at += static_cast<uint64_t>(taken);
     }
@@ -433,8 +447,8 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
       if (result >= 0 || bytes_code(errno) != Code::kNoSpace) return result;
       if (std::this_thread::get_id() != loop_thread_ || reserve() == nullptr) return result;
       const int error_number = errno;
-      struct statvfs about;
-      const bool full = statvfs(folder_of(path).c_str(), &about) == 0 && uint64_t{about.f_bavail} * about.f_frsize < kNameNeeds;
+      struct statfs about;
+      const bool full = statfs(folder_of(path).c_str(), &about) == 0 && bytes_of(about.f_bavail, about) < kNameNeeds;
       if (!full || !reserve()->draw(1)) {
         errno = error_number;
         return result;
@@ -451,8 +465,8 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
 
 std::unexpected<Error> name_error(const std::string& path, int error_number) {
   Error error = system_error(name_code(error_number), path, error_number);
-  struct statvfs about;
-  if (error_number == ENOSPC && statvfs(folder_of(path).c_str(), &about) == 0 && is_out_of_inodes(about)) {
+  struct statfs about;
+  if (error_number == ENOSPC && statfs(folder_of(path).c_str(), &about) == 0 && is_out_of_inodes(about)) {
     error.message += ": the file system has no inode left (df -i)";
   }
   return std::unexpected(std::move(error));

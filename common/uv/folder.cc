@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <climits>
 
+#include "common/env/file_system_types.h"
 #include "common/uv/disk_parts.h"
 
 namespace understudy {
@@ -143,13 +144,12 @@ class UvFolder final : public Folder {
   }
 
   FileSystem file_system() override {
-    constexpr uint32_t kNtfs3 = 0x7366746e;  // The headers of Debian 12 lack it.
     struct statfs about;
     if (fstatfs(folder_.number, &about) != 0) return FileSystem::kUnix;
     switch (static_cast<uint32_t>(about.f_type)) {
       case MSDOS_SUPER_MAGIC: return FileSystem::kFat;
       case EXFAT_SUPER_MAGIC: return FileSystem::kExFat;
-      case kNtfs3:
+      case kNtfs3Type:
       case CIFS_SUPER_MAGIC:
       case SMB2_SUPER_MAGIC: return FileSystem::kForeign;
       case FUSE_SUPER_MAGIC: return major(device()) != 0 ? FileSystem::kForeign : FileSystem::kUnix;
