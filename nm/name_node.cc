@@ -405,7 +405,9 @@ RaftNodeOptions NameNode::log_options() const {
 
 // The catalogue, and the log that it follows.
 Task<Status> NameNode::open_log() {
-  CO_RETURN_IF_ERROR(co_await settle_log(env_, options_.folder + "/" + kCatalogueFile));
+  const Status settled = co_await settle_log(env_, options_.folder + "/" + kCatalogueFile);
+  if (!settled && settled.error().code == Code::kCorrupt) damage_ = settled.error();
+  CO_RETURN_IF_ERROR(settled);
   auto on_fatal = [this](Error error) { fatal(std::move(error)); };
   auto catalogue = Catalogue::open(env_, options_.folder + "/" + kCatalogueFile, [this](Error error) { catalogue_failed(std::move(error)); });
   if (!catalogue && catalogue.error().code == Code::kCorrupt) damage_ = catalogue.error();
@@ -605,6 +607,10 @@ Task<Status> NameNode::note_start() {
 // An earlier program's access lists are taken over once.
 Task<Status> NameNode::follow_tree() {
   if (catalogue_->lists_in_tree()) co_return Status{};
+  if (catalogue_->files() > 0) {
+    log_info("upgrading the access lists; nobody is served until that is done, which may take a minute for a million files");
+    log_flush();
+  }
   wire::Command command;
   command.mutable_follow_tree()->set_with_deleted(all_know(kLevelOfClosedDeleted));
   auto outcome = co_await propose(std::move(command));

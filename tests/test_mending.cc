@@ -211,6 +211,17 @@ TEST(Mending, AnEmptyFileAndAHeaderOfZerosAreDamage) {
   EXPECT_THAT(group.events(), HasSubstr("repaired: nm3: the catalogue was damaged"));
 }
 
+TEST(Mending, AWriteAheadLogThatCannotBeReadIsDamage) {
+  Group group;
+  group.world.kill(*group.world.find_process("nm2"));
+  ASSERT_TRUE(group.disk("nm2").spoil(std::string(kDatabase) + "-wal", 0, 1));
+  group.start("nm2");
+  group.world.run_for(15s);
+  ASSERT_FALSE(group.cluster.result("nm2"));
+  EXPECT_THAT(group.events(), HasSubstr("repaired: nm2: the catalogue was damaged"));
+  EXPECT_THAT(group.folders_at("nm2"), HasSubstr("early"));
+}
+
 TEST(Mending, ACatalogueThatHasFailedLetsNoHintGo) {
   Group group;
   group.stop("nm2");

@@ -223,6 +223,15 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
       const Status made = (*db)->execute(back.c_str());
       ASSERT_TRUE(made) << made.error().to_string();
     }
+    if (back.contains(before_14)) {
+      sim::SimDisk& disk = process_->host().disk;
+      disk.leave_free(1000);
+      const auto refused = Catalogue::open(process_->env(), "/nm/catalogue.db", {});
+      ASSERT_FALSE(refused);
+      EXPECT_TRUE(refused.error().message.contains("upgrading its access lists takes"))
+          << refused.error().message;
+      disk.set_quota({});
+    }
     open();
     EXPECT_EQ(rights(), before);
     const auto deleted = catalogue_->deleted_at("/deleted");

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <thread>
 
 #include "client/local/file_text.h"
@@ -64,6 +65,14 @@ std::optional<pid_t> find_server(const fs::path& folder, std::string_view progra
       return pid;
   }
   return std::nullopt;
+}
+
+Duration processor_time(pid_t pid) {
+  clockid_t clock{};
+  timespec time{};
+  if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &time) != 0) return {};
+  return std::chrono::duration_cast<Duration>(std::chrono::seconds(time.tv_sec) +
+                                              std::chrono::nanoseconds(time.tv_nsec));
 }
 
 Result<pid_t> spawn_detached(const std::vector<std::string>& arguments, const fs::path& words) {
@@ -156,7 +165,12 @@ bool StartPatience::lasts() {
   for (const char* part : {".", "index.db-wal", "catalogue.db-wal", "raft", "hints"})
     written = std::max(written, fs::last_write_time(folder_ / part, error));
   const auto now = std::chrono::steady_clock::now();
-  if (std::exchange(written_, written) != written) end_ = now + kStartLimit;
+  const Duration computed = process_ ? processor_time(*process_) : Duration{};
+  const bool is_busy = now >= end_ && computed - computed_ > limit_ / 10;
+  if (std::exchange(written_, written) != written || is_busy) {
+    end_ = now + limit_;
+    computed_ = computed;
+  }
   return now < end_;
 }
 
@@ -182,7 +196,7 @@ Result<Address> start_server(const std::string& data, const std::string& name,
                      {"/usr/bin/setpriv", "--reuid=" + as_user, "--regid=" + as_user, "--init-groups"});
   auto pid = spawn_detached(arguments, folder / "stderr");
   if (!pid) return std::unexpected(std::move(pid).error());
-  for (StartPatience patience(data); patience.lasts();) {
+  for (StartPatience patience(data, *pid); patience.lasts();) {
     std::string address = text_of(folder / "address");
     if (address.ends_with('\n')) return address.substr(0, address.find('\n'));
     int status = 0;

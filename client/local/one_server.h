@@ -1,6 +1,8 @@
 // One server as a process of its own, known by its data folder. Blocking.
 #pragma once
 
+#include <sys/types.h>
+
 #include <chrono>
 #include <filesystem>
 #include <optional>
@@ -14,14 +16,19 @@ namespace understudy::client {
 
 inline constexpr std::chrono::seconds kStartLimit{60};  // Without progress.
 
-// A server that is starting is waited for as long as it writes in its folder now and then.
+// A server that is starting is waited for as long as it writes in its folder now and then, or computes.
 class StartPatience {
  public:
-  explicit StartPatience(std::filesystem::path folder) : folder_(std::move(folder)) {}
+  explicit StartPatience(std::filesystem::path folder, std::optional<pid_t> process = {},
+                         Duration limit = kStartLimit)
+      : folder_(std::move(folder)), process_(process), limit_(limit) {}
   bool lasts();
 
  private:
   std::filesystem::path folder_;
+  std::optional<pid_t> process_;
+  Duration limit_;
+  Duration computed_{};  // When `end_` was set.
   std::optional<std::filesystem::file_time_type> written_;
   std::chrono::steady_clock::time_point end_;
 };

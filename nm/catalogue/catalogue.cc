@@ -39,7 +39,12 @@ Error of_newer_program(uint64_t index) {
 
 Result<std::unique_ptr<Catalogue>> Catalogue::open(Env& env, std::string path, Fatal fatal) {
   auto id = fmt::format("{:016x}{:016x}", env.random.next(), env.random.next());
-  ASSIGN_OR_RETURN(auto store, CatalogueStore::open(std::move(path), env.disk.sqlite_vfs(), std::move(id)));
+  const auto free_bytes = [&] {
+    const auto space = env.disk.space(folder_of(path));
+    const DiskReserve* reserve = env.disk.reserve();
+    return space ? space->free_bytes + (reserve ? reserve->held_bytes() : 0) : UINT64_MAX;
+  };
+  ASSIGN_OR_RETURN(auto store, CatalogueStore::open(path, env.disk.sqlite_vfs(), std::move(id), free_bytes));
   store->db().keep_warm(env.disk);
   return std::unique_ptr<Catalogue>(new Catalogue(env, std::move(store), std::move(fatal)));
 }

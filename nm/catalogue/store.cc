@@ -4,6 +4,9 @@
 
 #include <iterator>
 
+#include "common/base/amounts.h"
+#include "common/base/log.h"
+
 namespace understudy {
 namespace {
 
@@ -160,6 +163,7 @@ const char* const kSteps[] = {
     "CREATE INDEX hints_by_place ON hints(name_node, sync, first_lsn, lsn)",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
+constexpr uint64_t kFormatOfLists = 6, kFormatOfListsInTree = 14;
 
 // So many nodes wait in memory at the most, and so many names are remembered there.
 constexpr size_t kWaitingMax = 10'000;
@@ -216,15 +220,26 @@ std::string new_database_cluster_row(const std::string& database_id) {
 }  // namespace
 
 Result<std::unique_ptr<CatalogueStore>> CatalogueStore::open(std::string path, std::string vfs,
-                                                             std::string new_database_id) {
+                                                             std::string new_database_id, const FreeBytes& free_bytes) {
   ASSIGN_OR_RETURN(auto db, SqliteDb::open(std::move(path), {.vfs = std::move(vfs), .cache_kib_max = 64 * 1024, .only_writer = true}));
   std::unique_ptr<CatalogueStore> store(new CatalogueStore(std::move(db)));
-  RETURN_IF_ERROR(store->prepare(new_database_id));
+  RETURN_IF_ERROR(store->prepare(new_database_id, free_bytes));
   RETURN_IF_ERROR(store->reload());
   return store;
 }
 
-Status CatalogueStore::prepare(const std::string& new_database_id) {
+// FollowTree is one transaction, and comes when the older program no longer opens the catalogue.
+Status CatalogueStore::check_room_for_lists(uint64_t free_bytes) {
+  constexpr uint64_t kBytesForList = 500;
+  auto lists = db_->statement("SELECT count(DISTINCT object) FROM access");
+  RETURN_IF_ERROR(lists.step());
+  const uint64_t needed = lists.column_uint64(0) * kBytesForList;
+  if (needed <= free_bytes) return {};
+  return fail(Code::kNoSpace, fmt::format("{}: upgrading its access lists takes {}, and {} are free; make room, or start the older program",
+                                          db_->path(), format_size(needed), format_size(free_bytes)));
+}
+
+Status CatalogueStore::prepare(const std::string& new_database_id, const FreeBytes& free_bytes) {
   uint64_t format = 0;
   {
     auto version = db_->statement("PRAGMA user_version");
@@ -234,6 +249,11 @@ Status CatalogueStore::prepare(const std::string& new_database_id) {
   if (format == kFormat) return {};
   if (format > kFormat) {
     return fail(Code::kInvalid, fmt::format("{}: format {}, this program knows {}", db_->path(), format, kFormat));
+  }
+  if (format >= kFormatOfLists && format < kFormatOfListsInTree && free_bytes) RETURN_IF_ERROR(check_room_for_lists(free_bytes()));
+  if (format > 0) {
+    log_info(fmt::format("upgrading the catalogue from format {} to {}", format, kFormat));
+    log_flush();
   }
   RETURN_IF_ERROR(db_->begin());
   Status made;

@@ -12,6 +12,7 @@
 // is kept in error(), later calls do nothing, and the owner stops.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -92,8 +93,11 @@ struct ServerKeyRow {
 
 class CatalogueStore {
  public:
-  // Makes the schema in an empty database; INVALID for one of a newer format.
-  static Result<std::unique_ptr<CatalogueStore>> open(std::string path, std::string vfs, std::string new_database_id);
+  using FreeBytes = std::function<uint64_t()>;
+  // Makes the schema in an empty database; INVALID for one of a newer format. NO_SPACE, and nothing is changed, for
+  // one whose upgrade `free_bytes` will not do for.
+  static Result<std::unique_ptr<CatalogueStore>> open(std::string path, std::string vfs, std::string new_database_id,
+                                                      const FreeBytes& free_bytes = {});
 
   // For SQL of one's own: settled.
   SqliteDb& db() {
@@ -314,7 +318,8 @@ class CatalogueStore {
       if (!error_) error_ = error;
     };
   }
-  Status prepare(const std::string& new_database_id);
+  Status prepare(const std::string& new_database_id, const FreeBytes& free_bytes);
+  Status check_room_for_lists(uint64_t free_bytes);
   Status load();
   bool note(const Status& status);
   bool step(SqliteStatement& statement);
