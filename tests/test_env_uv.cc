@@ -27,6 +27,7 @@ using namespace std::chrono_literals;
 bool no_room_to_sync = false;
 bool says_nothing_is_there = false;  // To whoever does not want to wait for the disk.
 int looks_in_vain = 0;               // So many of those come before the disk has answered.
+std::vector<std::pair<off_t, off_t>> asked_ahead;  // Places and sizes.
 // What a file system makes of a write with O_DIRECT.
 enum class Direct : uint8_t { kTakes, kTakesInPart, kRefuses };
 Direct direct = Direct::kTakes;
@@ -363,6 +364,25 @@ TEST(UvRuntimeTest, OnlyAReadThatOutlastsItsTurnTakesAThread) {
   }
 }
 
+Task<void> miss_at(Env& env, std::string path, std::vector<uint64_t> kibs) {
+  auto file = env.disk.open(path, OpenMode::kCreate);
+  EXPECT_TRUE((*file)->truncate(64 << 20));
+  for (const uint64_t kib : kibs) {
+    looks_in_vain = 2;
+    auto reading = (*file)->read(kib << 10, 100);
+    EXPECT_TRUE(co_await reading);
+  }
+}
+
+TEST(UvRuntimeTest, NeighboursThatMissTheCacheAreReadTogetherAndScatteredOnesAlone) {
+  UvWorld world;
+  asked_ahead.clear();
+  world.run(miss_at(world.env(0), world.folder() + "/a", {0, 1, 1024, 2048, 3072, 4096, 2, 5120, 6144, 7168, 8192, 3}));
+  EXPECT_TRUE(asked_ahead.empty());
+  world.run(miss_at(world.env(0), world.folder() + "/b", {900, 0, 600, 4096, 700, 800}));
+  EXPECT_EQ(asked_ahead, (std::vector<std::pair<off_t, off_t>>{{512 << 10, 512 << 10}}));
+}
+
 Task<void> write_behind_reads(Env& env, std::string path) {
   auto file = env.disk.open(path, OpenMode::kCreate);
   auto filling = (*file)->write(0, {"bytes"}, Sync::kNo);
@@ -471,6 +491,11 @@ extern "C" ssize_t preadv2(int file, const iovec* pieces, int count, off_t offse
     return -1;
   }
   return static_cast<ssize_t>(syscall(SYS_preadv2, file, pieces, count, offset, 0, flags));
+}
+
+extern "C" int posix_fadvise(int, off_t offset, off_t size, int advice) noexcept {
+  if (advice == POSIX_FADV_WILLNEED) understudy::asked_ahead.emplace_back(offset, size);
+  return 0;
 }
 
 extern "C" ssize_t pread(int file, void* bytes, size_t size, off_t offset) {

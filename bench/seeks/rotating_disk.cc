@@ -1,6 +1,7 @@
 // For LD_PRELOAD: a process has a rotating disk of its own, with one arm. A seek takes 8 ms, and 150 MB pass
 // in a second. A read waits if it is not in the page cache. A sync waits for what was written to its file, in
 // the order of places: over a gap the arm takes as long as for its bytes, or half a seek.
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -23,14 +24,19 @@ using Time = std::chrono::microseconds;
 constexpr Time kSeek(8000);
 // The kernel has read so much ahead of a reader that goes on.
 constexpr off_t kReadAhead = 1 << 20;
+// What was asked for ahead counts as cached for so long.
+constexpr std::chrono::seconds kAskedStays(2);
 // A long sync lets others in after so long.
 constexpr Time kTurn(50'000);
 
 Time passing(off_t bytes) { return Time(bytes / 150); }
 
+using Instant = std::chrono::steady_clock::time_point;
+
 struct Disk {
   std::mutex lock;
-  std::chrono::steady_clock::time_point free_at;
+  Instant free_at;
+  std::map<ino_t, std::map<off_t, std::pair<off_t, Instant>>> asked;  // From, to, when it has come.
   ino_t read_file = 0;
   off_t read_end = 0;
   std::map<ino_t, std::map<off_t, off_t>> written;  // From, to.
@@ -41,12 +47,12 @@ Disk& disk() {
   return *one;
 }
 
-void take_arm(Time time) {
-  std::unique_lock held(disk().lock);
-  const auto done_at = disk().free_at = std::max(disk().free_at, std::chrono::steady_clock::now()) + time;
-  held.unlock();
-  std::this_thread::sleep_until(done_at);
+Instant book_arm(Time time) {
+  const std::lock_guard held(disk().lock);
+  return disk().free_at = std::max(disk().free_at, std::chrono::steady_clock::now()) + time;
 }
+
+void take_arm(Time time) { std::this_thread::sleep_until(book_arm(time)); }
 
 struct stat about(int file) {
   struct stat said{};
@@ -70,6 +76,15 @@ void wait_for_read(int file, off_t from, off_t bytes) {
   const off_t to = std::min(from + bytes, it.st_size);
   if (to <= from || is_cached(file, from, to)) return;
   std::unique_lock held(disk().lock);
+  const auto& asked = disk().asked[it.st_ino];
+  if (const auto behind = asked.upper_bound(from); behind != asked.begin()) {
+    const auto [end, come_at] = std::prev(behind)->second;
+    if (to <= end && std::chrono::steady_clock::now() < come_at + kAskedStays) {
+      held.unlock();
+      std::this_thread::sleep_until(come_at);
+      return;
+    }
+  }
   const off_t last = std::exchange(disk().read_end, to);
   const bool goes_on =
       std::exchange(disk().read_file, it.st_ino) == it.st_ino && from >= last && from <= last + kReadAhead;
@@ -123,6 +138,15 @@ ssize_t preadv2(int file, const iovec* pieces, int count, off_t offset, int flag
 }
 ssize_t preadv64v2(int file, const iovec* pieces, int count, off64_t offset, int flags) {
   return preadv2(file, pieces, count, offset, flags);
+}
+
+int posix_fadvise(int file, off_t offset, off_t bytes, int advice) noexcept {
+  if (advice != POSIX_FADV_WILLNEED) return 0;
+  const Instant come_at = book_arm(kSeek + passing(bytes));
+  const std::lock_guard held(disk().lock);
+  disk().read_file = 0;
+  disk().asked[about(file).st_ino][offset] = {offset + bytes, come_at};
+  return 0;
 }
 
 ssize_t pwrite(int file, const void* from, size_t bytes, off_t offset) {

@@ -1,4 +1,5 @@
 // Reads through the page cache. What it has is read on the loop; for the rest a thread of the pool waits.
+#include <fcntl.h>
 #include <sys/uio.h>
 
 #include "common/uv/disk_parts.h"
@@ -33,6 +34,14 @@ class ReadItem final : public PoolItem {
       done_ += count;
     }
     return file_->reads_without_waiting;
+  }
+
+  // After a miss. The kernel waits for nothing of it.
+  void read_around() {
+    const uint64_t at = offset_ + done_;
+    if (!file_->reads_without_waiting || !file_->around.missed(at)) return;
+    (void)posix_fadvise(number_, static_cast<off_t>(at - at % ReadAround::kStretch), ReadAround::kStretch,
+                        POSIX_FADV_WILLNEED);
   }
 
   // Linux 5.9 and 5.10 may answer nothing although there is more, which is not in the page cache.
@@ -101,6 +110,7 @@ Future<Result<Bytes>> read_through_cache(UvLoop& loop, std::shared_ptr<Descripto
   if (read->read_cached()) {
     read->done();
   } else if (size <= kSecondLookBytesMax) {
+    read->read_around();
     loop.flush_later(new SecondLook(loop, std::move(read)));
   } else {
     loop.submit(std::move(read));
