@@ -24,6 +24,7 @@
 #include "common/http/status_pages.h"
 #include "common/tls/certificate_metrics.h"
 #include "common/tls/tls_net.h"
+#include "common/uv/allowed_memory.h"
 #include "common/uv/command.h"
 #include "common/uv/copied_folder.h"
 #include "common/uv/server_process.h"
@@ -118,7 +119,9 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   };
   using namespace std::chrono_literals;
   auto& identity = options.identity;
-  identity.hashes_at_once = std::clamp(std::thread::hardware_concurrency(), 1u, 16u);
+  const uint64_t hash_bytes = (uint64_t{128} * identity.password_cost.r) << identity.password_cost.log2_n;
+  const uint64_t hashes = std::min<uint64_t>(std::thread::hardware_concurrency(), allowed_memory_bytes() / 4 / hash_bytes);
+  identity.hashes_at_once = static_cast<uint32_t>(std::clamp<uint64_t>(hashes, 1, 16));
   RETURN_IF_ERROR(life("--session-life", flags.session_life, 1min, 24h * 365, identity.session_life));
   RETURN_IF_ERROR(life("--capability-life", flags.capability_life, 5s, 5min, identity.capability_life));
   RETURN_IF_ERROR(life("--key-life", flags.key_life, 10min, 24h * 365, identity.key_life));

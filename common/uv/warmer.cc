@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/env/file_warmer.h"
+#include "common/uv/allowed_memory.h"
 #include "common/uv/disk_parts.h"
 
 namespace understudy {
@@ -33,10 +34,7 @@ constexpr Duration kSlowProbes = 16ms;
 constexpr Duration kStartWaitsMax = 20s;
 
 // A larger file would push its own beginning out again, or what other servers here need.
-uint64_t warmed_bytes_max() {
-  const uint64_t all = uv_get_total_memory(), allowed = uv_get_constrained_memory();
-  return (allowed == 0 ? all : std::min(all, allowed)) / 4;
-}
+uint64_t warmed_bytes_max() { return allowed_memory_bytes() / 4; }
 
 class UvWarmer final : public FileWarmer {
  public:
