@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "client/files/file_sink.h"
 #include "client/local/credentials.h"
 #include "client/local/inspect.h"
 #include "client/local/known_name_nodes.h"

@@ -1,6 +1,7 @@
 // CREATE, READ, PUT, GET, APPEND, DELETE.
 #include "client/commands/commands.h"
 #include "client/commands/many_names.h"
+#include "client/files/file_sink.h"
 #include "client/files/input_source.h"
 #include "client/files/source_tree.h"
 #include "common/base/chunk_hash.h"
@@ -230,10 +231,11 @@ Result<bool> is_local_folder(Env& env, const std::string& local) {
 }
 
 Task<Status> get_file(Shell* shell, std::string path, std::string local, DownloadOptions options) {
-  CO_ASSIGN_OR_RETURN(auto sink, FileSink::create(shell->env, local));
+  LocalCalls calls(shell->env);
+  CO_ASSIGN_OR_RETURN(auto sink, co_await FileSink::create(shell->env, &calls, local));
   auto downloading = shell->session.download(path, options, sink.get());
   CO_ASSIGN_OR_RETURN(ReadAnswer answer, co_await downloading);
-  CO_RETURN_IF_ERROR(sink->finish(answer.attributes));
+  CO_RETURN_IF_ERROR(co_await sink->finish(answer.attributes));
   Json object;
   object.text("path", path).text("local", local).text("version", answer.version.to_string());
   object.count("size_bytes", answer.size_bytes).truth("linearizable", answer.linearizable);

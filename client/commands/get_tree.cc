@@ -5,6 +5,7 @@
 #include "client/commands/folders_ahead.h"
 #include "client/commands/last_copies.h"
 #include "client/commands/local_tree.h"
+#include "client/files/file_sink.h"
 #include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
 
@@ -101,13 +102,18 @@ class OpenSource : public Source {
 // Makes its file when the first bytes are here: far more are asked for than may be open.
 class LateSink : public Sink {
  public:
-  LateSink(Place* place, std::string name) : place_(place), name_(std::move(name)) {}
+  LateSink(Place* place, std::string name, const Result<FileInfo>& before)
+      : place_(place),
+        name_(std::move(name)),
+        replaced_size_(before && before->kind == FileInfo::Kind::kFile ? before->size_bytes : 0) {}
   Task<Result<FileSink*>> file() {
     if (file_) co_return file_.get();
     turn_.reset();
     co_await place_->tree->open_files.acquire(1);
     turn_.emplace(&place_->tree->open_files);
-    CO_ASSIGN_OR_RETURN(file_, FileSink::create(place_->tree->shell->env, place_->folder, name_));
+    auto making =
+        FileSink::create(place_->tree->shell->env, &place_->tree->local_calls, place_->folder, name_);
+    CO_ASSIGN_OR_RETURN(file_, co_await making);
     co_return file_.get();
   }
   Task<Status> write(Bytes bytes) override {
@@ -120,10 +126,7 @@ class LateSink : public Sink {
   }
   Status restart() override { return file_ ? file_->restart() : Status{}; }
   std::optional<HashKey> hash_key() const override { return place_->tree->hash_key(); }
-  uint64_t replaced_size() override {
-    const auto info = place_->folder->info(name_);
-    return info && info->kind == FileInfo::Kind::kFile ? info->size_bytes : 0;
-  }
+  uint64_t replaced_size() override { return replaced_size_; }
   Task<Source*> replaced() override {
     if (replaced_ || !co_await file()) co_return replaced_.get();
     if (auto opened = place_->folder->open_file(name_))
@@ -134,6 +137,7 @@ class LateSink : public Sink {
  private:
   Place* place_;
   std::string name_;
+  uint64_t replaced_size_;
   std::optional<SemaphoreTurn> turn_;
   std::unique_ptr<FileSink> file_;
   std::unique_ptr<Source> replaced_;
@@ -164,8 +168,7 @@ bool is_folder(const Result<FileInfo>& here) { return here && here->kind == File
 
 // With --delete a folder makes way with all that is in it.
 void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string& name) {
-  if (is_folder(place.folder->info(name)))
-    remove_local(tree, *place.folder, name, join_local(place.local, name));
+  if (is_folder(place.folder->info(name))) remove_local(tree, *place.folder, place.local, {name});
 }
 
 ListedFile listed_file(const wire::Entry& entry) {
@@ -183,16 +186,15 @@ FileOnBothSides both_sides(const Place& place, const wire::Entry& entry, bool lo
           .lost = lost};
 }
 
-// It is neither as `before`, nor what has come, which another run may have brought too.
-bool was_saved_since(const Place& place, const std::string& name, const Result<FileInfo>& before,
-                     const TreeEntry& come) {
-  const auto now = place.folder->info(name);
-  if (!now || now->kind != FileInfo::Kind::kFile) return false;
-  const auto is_like = [&](const TreeEntry& other) {
-    const Difference differs = difference(other, entry_of(place.traits.completed(*now, other.attributes)));
-    return differs == Difference::kNone || differs == Difference::kAttributes;
+// Refuses a file that is neither as `before`, nor what has come, which another run may have brought too.
+FileSink::MayReplace unless_saved_since(DiskTraits traits, Result<FileInfo> before, TreeEntry come) {
+  return [traits, before = std::move(before), come = std::move(come)](const FileInfo& now) {
+    const auto is_like = [&](const TreeEntry& other) {
+      const Difference differs = difference(other, entry_of(traits.completed(now, other.attributes)));
+      return differs == Difference::kNone || differs == Difference::kAttributes;
+    };
+    return is_like(come) || (before && is_like(entry_of(*before))) ? Status() : saved_here();
   };
-  return !is_like(come) && !(before && is_like(entry_of(*before)));
 }
 
 // False: the file has to be replaced for that.
@@ -207,8 +209,8 @@ bool set_in_place(const Place& place, const std::string& name, Attributes attrib
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry,
                       bool lost, Result<FileInfo> before) {
   const std::string& name = entry.name();
-  if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
-  LateSink sink(place.get(), name);
+  if (!options.remove && is_folder(before)) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
+  LateSink sink(place.get(), name, before);
   const std::string remote = join_remote(place->remote, name);
   auto downloading = download_listed(tree->shell, remote, listed_file(entry), &sink);
   auto downloaded = co_await downloading;
@@ -240,16 +242,20 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   if (downloaded->version == listed && entry.has_mode() && modified && modified->us != entry.modified_us())
     modified = attributes_of(entry).modified;
   CO_ASSIGN_OR_RETURN(auto* file, co_await sink.file());
-  if (was_saved_since(*place, name, before,
-                      {FileInfo::Kind::kFile, downloaded->size_bytes, downloaded->attributes, {}}))
-    co_return saved_here();
+  auto may_replace = unless_saved_since(
+      place->traits, before, {FileInfo::Kind::kFile, downloaded->size_bytes, downloaded->attributes, {}});
   // Some file systems flush whatever takes another file's place.
-  if (downloaded->same_as_replaced && set_in_place(*place, name, downloaded->attributes)) {
-    tree->moved(downloaded->size_bytes);
-    co_return Status{};
+  if (downloaded->same_as_replaced) {
+    const auto now = place->folder->info(name);
+    if (now && now->kind == FileInfo::Kind::kFile) CO_RETURN_IF_ERROR(may_replace(*now));
+    if (set_in_place(*place, name, downloaded->attributes)) {
+      tree->moved(downloaded->size_bytes);
+      co_return Status{};
+    }
   }
-  if (options.remove) remove_folder_in_the_way(tree, *place, name);
-  const Status finished = file->finish(downloaded->attributes);
+  if (options.remove && is_folder(before)) remove_folder_in_the_way(tree, *place, name);
+  auto finishing = file->finish(downloaded->attributes, std::move(may_replace));
+  const Status finished = co_await finishing;
   if (!file->is_in_place()) co_return finished;
   tree->check_harmless(join_local(place->local, name), finished);
   // With --delete a folder is counted where it is removed.

@@ -113,16 +113,19 @@ Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool ma
   return folders_of(env).open_folder(local);
 }
 
-bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local) {
+void remove_local(Tree* tree, Folder& folder, const std::string& local,
+                  const std::vector<std::string>& names) {
+  if (names.empty()) return;
   const Unlocked unlocked(&folder, tree->dry_run);
-  std::vector<std::string> gone;
-  const bool all = remove_all(tree, folder, name, local, tree->dry_run, &gone);
-  for (const std::string& path : gone) {
-    if (tree->dry_run) tree->would("delete", path);
+  for (const std::string& name : names) {
+    std::vector<std::string> gone;
+    remove_all(tree, folder, name, join_local(local, name), tree->dry_run, &gone);
+    for (const std::string& path : gone) {
+      if (tree->dry_run) tree->would("delete", path);
+    }
+    tree->would_delete |= tree->dry_run && !gone.empty();
+    if (!tree->dry_run) tree->removed += gone.size();
   }
-  tree->would_delete |= tree->dry_run && !gone.empty();
-  if (!tree->dry_run) tree->removed += gone.size();
-  return all;
 }
 
 Status can_make_way(Tree* tree, Folder& folder, const std::string& name, const std::string& local) {

@@ -17,9 +17,10 @@ Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool ma
 // Brings what differs into `target`, and notes in `tree` what went wrong (get_tree.cc).
 Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target);
 
-// Deletes a name of `folder` with all that is in it, but for what no store could have; in a dry run it only
-// says so. The folder keeps its mode and time. False: something stays.
-bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local);
+// Deletes names of `folder`, which is at `local`, with all that is in them, but for what no store could have;
+// in a dry run it only says so. The folder keeps its mode and time.
+void remove_local(Tree* tree, Folder& folder, const std::string& local,
+                  const std::vector<std::string>& names);
 
 // Whether remove_local() would leave nothing of a folder that stands where a file or link belongs. It tells
 // of what would stay.

@@ -123,7 +123,7 @@ Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
   } else if (!now || now->file_id() != at.id) {
     tree_->check(at.local, went_away());
   } else {
-    for (const std::string& name : names) remove_local(tree_, *folder, name, join_local(at.local, name));
+    remove_local(tree_, *folder, at.local, names);
   }
   co_return Status{};
 }
@@ -342,7 +342,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     co_return;
   }
   if (at.gone) co_return tree_->check(at.local, went_away());
-  for (const std::string& name : extra) remove_local(tree_, *folder, name, join_local(at.local, name));
+  remove_local(tree_, *folder, at.local, extra);
 }
 
 void SyncBack::cannot_read(const Deeper& at, Error error) {

@@ -10,6 +10,7 @@
 #include "client/commands/doubts.h"
 #include "client/commands/foreseen.h"
 #include "client/files/disk_traits.h"
+#include "client/files/local_calls.h"
 #include "client/files/source_tree.h"
 #include "client/session/half_away.h"
 #include "client/session/patience.h"
@@ -29,7 +30,9 @@ inline std::string join_remote(const std::string& folder, const std::string& nam
 struct Tree {
   // What a task takes of the room for those at once: what it may hold in memory, about.
   static constexpr uint64_t kSmall = 4, kLarge = 64, kRoom = 1024;
-  static uint64_t weight(uint64_t size_bytes) { return size_bytes < (1 << 20) ? 16 : kLarge; }
+  static uint64_t weight(uint64_t size_bytes) {
+    return size_bytes < (1 << 20) ? 16 : std::clamp(size_bytes >> 16, kLarge, kRoom / 4);
+  }
   // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
   static constexpr uint64_t kRead = 4096;
   static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom* kRead, std::chrono::milliseconds(400)};
@@ -44,6 +47,7 @@ struct Tree {
         reads(shell->env, kReads),
         bar(shell->out, std::move(what), 0),
         disks(shell->env),
+        local_calls(shell->env),
         tasks(shell->env.executor) {}
 
   // `path`: of the entry that it is about, for whoever reads that it failed.
@@ -206,6 +210,7 @@ struct Tree {
   LineWindow reads;
   ProgressBar bar;
   LocalDisks disks;
+  LocalCalls local_calls;
   Foreseen foreseen{&shell->out};
   std::optional<SourceTree> source;  // On the way into the store.
   AwayPairs away;

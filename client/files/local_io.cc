@@ -2,11 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <deque>
 #include <utility>
 
 #include "common/base/path.h"
-#include "common/base/zeros.h"
 
 namespace understudy::client {
 namespace {
@@ -141,26 +139,6 @@ bool FileSource::is_as_before() const {
   return now->modified == info_.modified && now->modified_ns == info_.modified_ns;
 }
 
-// ---- Files that are made ---------------------------------------------------------------
-
-namespace {
-
-// What an interruption must not leave behind.
-std::deque<FileSink*>& unfinished() {
-  static std::deque<FileSink*> sinks;
-  return sinks;
-}
-
-// Of zeros, this much at a time needs no place on the disk.
-constexpr size_t kHoleBlock = 4096;
-constexpr uint64_t kWrittenHereMax = 64 << 10;
-
-}  // namespace
-
-void remove_unfinished_files() {
-  for (FileSink* sink : unfinished()) sink->drop();
-}
-
 // A long name leaves no room for an ending, so a temporary name is its own.
 std::string temporary_name(Env& env) { return fmt::format(".understudy-{:016x}.part", env.random.next()); }
 
@@ -188,105 +166,6 @@ Status clear_the_way(Folder& folder, const std::string& name, bool dry_run) {
   }
   if (removed || removed.error().code != Code::kNotEmpty) return removed;
   return fail(Code::kNotEmpty, "a folder of that name is in the way, with something in it; move it away");
-}
-
-Result<std::unique_ptr<FileSink>> FileSink::create(Env& env, std::string path) {
-  if (path.empty()) return fail(Code::kInvalid, "a local file's name cannot be empty");
-  std::string shown = printable(path);
-  auto info = behind_links(env, path, Follow::kOwn);
-  if (!info && info.error().code != Code::kNotFound) return std::unexpected(std::move(info).error());
-  if (info && info->kind == FileInfo::Kind::kFolder) {
-    return fail(Code::kIsFolder, shown + " is a folder here; name a file in it");
-  }
-  if (info && info->kind != FileInfo::Kind::kFile) {
-    return fail(Code::kInvalid, shown + " is no plain file here; use GET f - and redirect standard output");
-  }
-  if (path.ends_with('/')) return fail(Code::kNotFound, shown + ": no such local folder; make it first");
-  std::string name = last_name(path);
-  auto folder = folders_of(env).open_folder(path.substr(0, path.size() - name.size()) + ".");
-  if (!folder && folder.error().code == Code::kNotFound) {
-    return fail(Code::kNotFound, shown + ": no such local folder; make it first");
-  }
-  if (!folder) return std::unexpected(std::move(folder).error());
-  return create(env, *std::move(folder), std::move(name));
-}
-
-Result<std::unique_ptr<FileSink>> FileSink::create(Env& env, std::shared_ptr<Folder> folder, std::string name) {
-  std::string temporary = temporary_name(env);
-  auto file = folder->make_file(temporary);
-  if (!file) return std::unexpected(std::move(file).error());
-  return std::unique_ptr<FileSink>(new FileSink(env, std::move(folder), std::move(name), std::move(temporary), *std::move(file)));
-}
-
-FileSink::FileSink(Env& env, std::shared_ptr<Folder> folder, std::string name, std::string temporary, std::unique_ptr<LocalFile> file)
-    : env_(env), folder_(std::move(folder)), name_(std::move(name)), temporary_(std::move(temporary)), file_(std::move(file)) {
-  unfinished().push_back(this);
-}
-
-FileSink::~FileSink() {
-  std::erase(unfinished(), this);
-  if (file_) drop();
-}
-
-void FileSink::drop() { static_cast<void>(folder_->remove(temporary_)); }
-
-Task<Status> FileSink::write(Bytes bytes) {
-  const uint64_t begin = std::exchange(size_, size_ + bytes.size());
-  // Runs of blocks that are all zeros, or none of them.
-  size_t from = 0;
-  bool zeros = false;
-  for (size_t at = 0; at <= bytes.size();) {
-    const size_t end = std::min(bytes.size(), at + kHoleBlock - (begin + at) % kHoleBlock);
-    const bool is_end = at == bytes.size();
-    const bool next = !is_end && end - at == kHoleBlock && is_zeros(BytesView(bytes).substr(at, kHoleBlock));
-    if ((is_end || next != zeros) && at > from) {
-      if (!zeros) {
-        std::vector<Bytes> pieces;
-        pieces.push_back(from == 0 && is_end ? std::move(bytes) : bytes.substr(from, at - from));
-        auto writing = size_ <= kWrittenHereMax ? file_->write_here(begin + from, std::move(pieces))
-                                                : file_->write(begin + from, std::move(pieces), Sync::kNo);
-        if (Status written = co_await writing; !written) co_return by_final_name(std::move(written).error(), temporary_, name_);
-      }
-      from = at;
-    }
-    if (is_end) break;
-    zeros = next;
-    at = end;
-  }
-  ends_in_hole_ = zeros;
-  co_return Status{};
-}
-
-Task<Status> FileSink::write_zeros(uint64_t size) {
-  size_ += size;
-  ends_in_hole_ = true;
-  co_return Status{};
-}
-
-Status FileSink::restart() {
-  size_ = 0;
-  return file_->truncate(0);
-}
-
-Status FileSink::finish(Attributes attributes) {
-  if (Status whole = ends_in_hole_ ? file_->truncate(size_) : Status{}; !whole) return by_final_name(std::move(whole).error(), temporary_, name_);
-  if (Status written = file_->check_written(); !written) return by_final_name(std::move(written).error(), temporary_, name_);
-  const auto before = folder_->info(name_);
-  const bool replaces = before && before->kind == FileInfo::Kind::kFile;
-  // Else XFS has the new name long before the bytes, and a power cut leaves neither the old file nor the new.
-  if (replaces) file_->begin_write_back();
-  if (attributes.mode) {
-    *attributes.mode &= kModeTaken;
-  } else {
-    attributes.mode = replaces ? before->mode & kModeTaken : folders_of(env_).usual_mode();
-  }
-  // A file system that keeps no modes keeps the content all the same.
-  auto set = file_->set_attributes(attributes);
-  if (before && !replaces) RETURN_IF_ERROR(clear_the_way(*folder_, name_));
-  RETURN_IF_ERROR(folder_->rename(temporary_, *folder_, name_));
-  file_.reset();
-  if (set) return {};
-  return by_final_name({set.error().code, set.error().message + "; it is there, but without its mode and time"}, temporary_, name_);
 }
 
 std::string join_local(const std::string& folder, const std::string& name) {

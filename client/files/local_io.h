@@ -97,36 +97,6 @@ bool is_temporary_name(std::string_view name);
 // That name is gone by the time that somebody reads of it.
 Status by_final_name(Error error, const std::string& temporary, const std::string& name);
 
-// Writes beside the final name under a temporary one, for nobody else to read; finish() puts it in place. Runs of zeros
-// become holes. Not finished, nothing of it stays, also when the process is interrupted.
-class FileSink : public Sink {
- public:
-  static Result<std::unique_ptr<FileSink>> create(Env& env, std::string path);
-  // Replaces whatever has that name there.
-  static Result<std::unique_ptr<FileSink>> create(Env& env, std::shared_ptr<Folder> folder, std::string name);
-  ~FileSink() override;
-  Task<Status> write(Bytes bytes) override;
-  Task<Status> write_zeros(uint64_t size) override;
-  Status restart() override;
-  Status finish(Attributes attributes);
-  // Also behind an error of finish(), if that was only about its mode or time.
-  bool is_in_place() const { return !file_; }
-  void drop();
-
- private:
-  FileSink(Env& env, std::shared_ptr<Folder> folder, std::string name, std::string temporary, std::unique_ptr<LocalFile> file);
-  Env& env_;
-  std::shared_ptr<Folder> folder_;
-  std::string name_;
-  std::string temporary_;
-  std::unique_ptr<LocalFile> file_;
-  uint64_t size_ = 0;
-  bool ends_in_hole_ = false;
-};
-
-// Removes what FileSinks have not finished: for an interruption, which ends the process.
-void remove_unfinished_files();
-
 // "folder/name"
 std::string join_local(const std::string& folder, const std::string& name);
 // The last name of a path, "a" of "/x/a/".
