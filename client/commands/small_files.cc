@@ -56,7 +56,7 @@ Task<void> SmallFiles::flush() {
 Task<void> SmallFiles::read(Gathered* file) {
   co_await tree_->open_files.acquire(1);
   const SemaphoreTurn turn(&tree_->open_files);
-  auto source = tree_->source->open_next_file(file->local);
+  auto source = co_await tree_->source->open_next_file(file->local, &tree_->local_calls);
   if (!source) {
     file->read = std::unexpected(std::move(source).error());
     co_return;
@@ -66,7 +66,7 @@ Task<void> SmallFiles::read(Gathered* file) {
   if (file->alone) co_return;
   const Attributes own = (*source)->info().attributes();
   file->attributes.modified = own.modified;
-  auto reading = (*source)->read(0, file->size_max + 1);
+  auto reading = FileSource::read_once(*source, file->size_max + 1, &tree_->local_calls);
   auto content = co_await reading;
   if (content) {
     file->alone = content->size() > file->size_max;

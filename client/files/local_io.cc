@@ -111,14 +111,36 @@ Result<std::unique_ptr<FileSource>> FileSource::open(Env& env, std::string path)
   return std::make_unique<FileSource>(env, std::move(path), *std::move(file), *std::move(info));
 }
 
-Task<Result<Bytes>> FileSource::read(uint64_t offset, uint32_t size) {
+Future<Result<Bytes>> FileSource::read_listed(uint64_t offset, uint32_t size) {
   // One that grows as fast as it is read has an end all the same. (/proc's files have 0 bytes, and a content.)
   const uint64_t end = info_.size_bytes == 0 ? UINT64_MAX : info_.size_bytes;
-  auto reading = file_->read(offset, static_cast<uint32_t>(std::min<uint64_t>(size, end - std::min(offset, end))));
+  return file_->read(offset, static_cast<uint32_t>(std::min<uint64_t>(size, end - std::min(offset, end))));
+}
+
+Status FileSource::note_end(bool as_before) {
+  changed_ = !as_before;
+  if (changed_ && !as_it_is_) return fail(Code::kConflict, printable(path_) + ": changed while it was read");
+  return {};
+}
+
+Task<Result<Bytes>> FileSource::read(uint64_t offset, uint32_t size) {
+  auto reading = read_listed(offset, size);
+  auto bytes = co_await reading;
+  if (bytes && bytes->size() < size) CO_RETURN_IF_ERROR(note_end(is_as_before()));
+  co_return bytes;
+}
+
+Task<Result<Bytes>> FileSource::read_once(std::shared_ptr<FileSource> source, uint32_t size, LocalCalls* calls_outliving) {
+  auto reading = source->read_listed(0, size);
   auto bytes = co_await reading;
   if (!bytes || bytes->size() == size) co_return bytes;
-  changed_ = !is_as_before();
-  if (changed_ && !as_it_is_) co_return fail(Code::kConflict, printable(path_) + ": changed while it was read");
+  auto closing = calls_outliving->make([source] {
+    const bool as_before = source->is_as_before();
+    source->file_.reset();
+    return as_before;
+  });
+  const bool as_before = co_await closing;
+  CO_RETURN_IF_ERROR(source->note_end(as_before));
   co_return bytes;
 }
 

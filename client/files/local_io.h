@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "client/files/local_calls.h"
 #include "client/session/transfer.h"
 #include "client/terminal/console.h"
 #include "common/env/folder.h"
@@ -58,6 +59,8 @@ class FileSource : public Source {
   FileSource(Env& env, std::string path, std::unique_ptr<File> file, FileInfo info)
       : env_(env), path_(std::move(path)), file_(std::move(file)), info_(std::move(info)), changed_at_(changed_at()) {}
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override;
+  // The same from its beginning, as its only read: then it is closed.
+  static Task<Result<Bytes>> read_once(std::shared_ptr<FileSource> source, uint32_t size, LocalCalls* calls_outliving);
   uint64_t size_bytes() const override { return info_.size_bytes; }
   uint64_t hole_at(uint64_t offset) const override;
   const FileInfo& info() const { return info_; }
@@ -69,7 +72,9 @@ class FileSource : public Source {
   std::optional<FileTime> changed_at() const;
 
  private:
+  Future<Result<Bytes>> read_listed(uint64_t offset, uint32_t size);
   bool is_as_before() const;
+  Status note_end(bool as_before);
   Env& env_;
   std::string path_;
   std::unique_ptr<File> file_;

@@ -66,14 +66,20 @@ Result<std::unique_ptr<FileSource>> SourceTree::open_file(const std::string& loc
   return file_in(env_, *folder, local);
 }
 
-Result<std::unique_ptr<FileSource>> SourceTree::open_next_file(const std::string& local) {
+Task<Result<std::shared_ptr<FileSource>>> SourceTree::open_next_file(std::string local,
+                                                                     LocalCalls* calls_outliving) {
   std::string path = folder_of(local);
-  if (last_ && path == last_path_) {
-    if (auto file = file_in(env_, *last_, local)) return file;
+  const bool was_open = last_ && path == last_path_;
+  if (!was_open) {
+    CO_ASSIGN_OR_RETURN(last_, open_folder(path));
+    last_path_ = std::move(path);
   }
-  ASSIGN_OR_RETURN(last_, open_folder(path));
-  last_path_ = std::move(path);
-  return file_in(env_, *last_, local);
+  auto opening =
+      calls_outliving->make([env = &env_, folder = last_, local] { return file_in(*env, *folder, local); });
+  auto file = co_await opening;
+  if (file || !was_open) co_return file;
+  last_.reset();
+  co_return open_file(local);
 }
 
 }  // namespace understudy::client

@@ -26,13 +26,13 @@ class SourceTree {
   Result<std::unique_ptr<FileSource>> open_file(const std::string& local) const;
   // For many files of one folder, which stays open. If that has moved, the file counts as changed once it is
   // read.
-  Result<std::unique_ptr<FileSource>> open_next_file(const std::string& local);
+  Task<Result<std::shared_ptr<FileSource>>> open_next_file(std::string local, LocalCalls* calls_outliving);
 
  private:
   Env& env_;
   const std::string top_;
   std::string last_path_;
-  std::unique_ptr<Folder> last_;
+  std::shared_ptr<Folder> last_;
 };
 
 }  // namespace understudy::client
