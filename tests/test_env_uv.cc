@@ -366,7 +366,7 @@ TEST(UvRuntimeTest, OnlyAReadThatOutlastsItsTurnTakesAThread) {
 
 Task<void> miss_at(Env& env, std::string path, std::vector<uint64_t> kibs) {
   auto file = env.disk.open(path, OpenMode::kCreate);
-  EXPECT_TRUE((*file)->truncate(64 << 20));
+  EXPECT_TRUE((*file)->truncate(256 << 20));
   for (const uint64_t kib : kibs) {
     looks_in_vain = 2;
     auto reading = (*file)->read(kib << 10, 100);
@@ -377,7 +377,9 @@ Task<void> miss_at(Env& env, std::string path, std::vector<uint64_t> kibs) {
 TEST(UvRuntimeTest, NeighboursThatMissTheCacheAreReadTogetherAndScatteredOnesAlone) {
   UvWorld world;
   asked_ahead.clear();
-  world.run(miss_at(world.env(0), world.folder() + "/a", {0, 1, 1024, 2048, 3072, 4096, 2, 5120, 6144, 7168, 8192, 3}));
+  std::vector<uint64_t> scattered;
+  for (uint64_t n = 0; n < 1000; ++n) scattered.push_back(n % 200 << 10);
+  world.run(miss_at(world.env(0), world.folder() + "/a", scattered));
   EXPECT_TRUE(asked_ahead.empty());
   world.run(miss_at(world.env(0), world.folder() + "/b", {900, 0, 600, 4096, 700, 800}));
   EXPECT_EQ(asked_ahead, (std::vector<std::pair<off_t, off_t>>{{512 << 10, 512 << 10}}));

@@ -20,6 +20,8 @@ class DirectIo {
   virtual Future<Status> write_direct(uint64_t offset, std::vector<Bytes> pieces, Sync sync) = 0;
   // Then File::read is the better way to them.
   virtual bool is_cached(uint64_t offset, uint32_t size) const = 0;
+  // They set out for the page cache now, by one request of the disk if it can be.
+  virtual void will_read(uint64_t /*offset*/, uint64_t /*size*/) {}
   // `look` gets what File::read would give, unless that fails. It may run on another thread, as a worker's job does,
   // and copies what it wants to keep.
   using Look = std::function<void(BytesView)>;

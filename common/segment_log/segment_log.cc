@@ -184,6 +184,15 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   co_return LogRecord{lsn, header.durable_lsn, header.type, std::move(checking->head), *std::move(checking->body)};
 }
 
+void SegmentLog::will_read(Lsn end, uint64_t bytes) {
+  if (end <= begin() || end > durable_end()) return;
+  const Lsn base = files_->containing(Lsn{number(end) - 1});
+  if (files_->is_packed(base)) return;
+  const auto file = files_->open_to_read(base);
+  const uint64_t upto = number(end) - number(base), size = std::min(bytes, upto);
+  if (auto* direct = file ? dynamic_cast<DirectIo*>(file->get()) : nullptr) direct->will_read(upto - size, size);
+}
+
 Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_segment(Lsn base, Lsn from, Lsn upto) {
   const std::string path = files_->path(base);
   const bool packed = files_->is_packed(base);

@@ -97,6 +97,8 @@ class SegmentLog {
   // payload size as far as the caller knows; a good one saves a read. kPastCache: of a stream that nobody
   // reads again soon; what is in the page cache is taken from there all the same.
   Task<Result<LogRecord>> read(Lsn lsn, uint32_t size_hint = 4096, Through through = Through::kCache);
+  // The `bytes` before `end` are about to be read, in any order.
+  void will_read(Lsn end, uint64_t bytes);
 
   // Every durable record from `from` (a record's position, or kNoLsn) up to `upto` (exclusive).
   Task<Status> scan(Lsn from, Lsn upto, Replay replay);

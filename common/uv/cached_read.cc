@@ -3,6 +3,7 @@
 #include <sys/uio.h>
 
 #include "common/uv/disk_parts.h"
+#include "common/uv/read_around.h"
 
 namespace understudy {
 namespace {
@@ -36,12 +37,12 @@ class ReadItem final : public PoolItem {
     return file_->reads_without_waiting;
   }
 
-  // After a miss. The kernel waits for nothing of it.
+  // After a miss.
   void read_around() {
+    static thread_local ReadAround around;
     const uint64_t at = offset_ + done_;
-    if (!file_->reads_without_waiting || !file_->around.missed(at)) return;
-    (void)posix_fadvise(number_, static_cast<off_t>(at - at % ReadAround::kStretch), ReadAround::kStretch,
-                        POSIX_FADV_WILLNEED);
+    if (!around.missed(file_->path, at)) return;
+    ask_ahead(*file_, at - at % ReadAround::kStretch, ReadAround::kStretch);
   }
 
   // Linux 5.9 and 5.10 may answer nothing although there is more, which is not in the page cache.
@@ -102,6 +103,13 @@ class SecondLook final : public Flushable {
 };
 
 }  // namespace
+
+// Not where the file system may wait for it.
+void ask_ahead(const Descriptor& file, uint64_t offset, uint64_t size) {
+  if (file.reads_without_waiting)
+    (void)posix_fadvise(file.number, static_cast<off_t>(offset), static_cast<off_t>(size),
+                        POSIX_FADV_WILLNEED);
+}
 
 Future<Result<Bytes>> read_through_cache(UvLoop& loop, std::shared_ptr<Descriptor> file, uint64_t offset,
                                          uint32_t size) {

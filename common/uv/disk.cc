@@ -157,6 +157,8 @@ class UvFile final : public LocalFile, public DirectIo {
 
   bool is_cached(uint64_t offset, uint32_t size) const override { return file_->is_cached(offset, size); }
 
+  void will_read(uint64_t offset, uint64_t size) override { ask_ahead(*file_, offset, size); }
+
   Future<Status> read_direct(uint64_t offset, uint32_t size, ReadFor whom, Look look) override {
     return DirectRun::read(loop_, &last_run_, file_, offset, size, whom, std::move(look));
   }

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "common/base/types.h"
-#include "common/uv/read_around.h"
 
 namespace understudy {
 
@@ -41,7 +40,6 @@ class Descriptor {
   const std::string path;
   bool reads_without_waiting = true;  // Until the file system says that it cannot.
   bool direct = false;                // Opened with O_DIRECT: whole blocks into aligned memory.
-  ReadAround around;
 
  private:
   std::once_flag direct_opened_;

@@ -225,11 +225,11 @@ Task<Result<TextCounts>> TextIndex::counts(FileId file, Version version) {
 
 Task<Result<TextStyle>> TextIndex::beginning(FileId file, Version version, uint64_t size_bytes) {
   if (const auto* known = beginnings_.find(file); known != nullptr && known->first == version) co_return known->second;
-  CO_ASSIGN_OR_RETURN(const Bytes piece, co_await store_->read(file, version, 0, kScannedAtOnce));
   TextStyle style;
   // Most that is no text shows it at once, and is slow to scan.
-  for (const size_t size : {kFormSampleSize, kScannedAtOnce}) {
-    const PartSummary first = PartSummary::of_first(BytesView(piece).substr(0, size));
+  for (const uint32_t size : {kFormSampleSize, kScannedAtOnce}) {
+    CO_ASSIGN_OR_RETURN(const Bytes piece, co_await store_->read(file, version, 0, size));
+    const PartSummary first = PartSummary::of_first(piece);
     bytes_scanned_ += size;
     style = TextStyle(first.form, first.whole.traits(), size_bytes);
     if (style.is_binary()) break;

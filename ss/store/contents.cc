@@ -7,12 +7,26 @@
 #include "common/env/aside.h"
 
 namespace understudy {
+namespace {
+
+// Enough for the record of a version that has a list of chunks.
+constexpr uint64_t kListRecordBytes = 8 << 10;
+
+}  // namespace
 
 // Null if the file has no version.
 Task<Result<StoredVersionRef>> Contents::load_head(FileId file) {
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(file));
   if (!head.version || head.loaded) co_return head.loaded;
   co_return co_await load(head.lsn, head.size_bytes);
+}
+
+// A file that was put whole stands right before its record, unless others came at the same time.
+void Contents::expect_reader(const VersionRow& row) {
+  constexpr uint64_t kWholeMax = 4 << 20;
+  if (row.size_bytes <= kInlineSizeMax || row.size_bytes > kWholeMax || row.new_bytes < row.size_bytes)
+    return;
+  core_.log().will_read(row.end, row.size_bytes + kListRecordBytes);
 }
 
 Task<Result<StoredVersionRef>> Contents::load(Lsn lsn, uint64_t size_hint) {
@@ -24,7 +38,7 @@ Task<Result<StoredVersionRef>> Contents::load(Lsn lsn, uint64_t size_hint) {
 
 Task<Result<StoredVersionRef>> Contents::load_here(Lsn lsn, uint64_t size_hint) {
   if (auto cached = core_.cache().find(lsn)) co_return cached;
-  const auto hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, kInlineSizeMax) + 1024);
+  const auto hint = static_cast<uint32_t>(size_hint > kInlineSizeMax ? kListRecordBytes : size_hint + 1024);
   CO_ASSIGN_OR_RETURN(LogRecord record, co_await core_.log().read(lsn, hint));
   CO_ASSIGN_OR_RETURN(auto version, decode_stored_version(std::move(record)));
   core_.cache().was_read(version);

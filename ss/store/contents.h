@@ -49,6 +49,8 @@ class Contents {
 
   // Null if the file has no version.
   Task<Result<StoredVersionRef>> load_head(FileId file);
+  // All of that version is about to be read.
+  void expect_reader(const VersionRow& row);
   // load_here() takes what is here.
   Task<Result<StoredVersionRef>> load(Lsn lsn, uint64_t size_hint);
   Task<Result<StoredVersionRef>> load_here(Lsn lsn, uint64_t size_hint);

@@ -15,10 +15,10 @@ bool names_chunks(const VersionRow& row) {
 
 }  // namespace
 
-Task<Status> LostChunks::bring(FileId file, Version version, Pace* pace) {
+Task<Status> LostChunks::bring(FileId file, Version version, Pace* pace, StoredVersionRef at_hand) {
   CO_ASSIGN_OR_RETURN(const auto row, core_.index().version(file, version));
   Status whole;
-  if (row && names_chunks(*row)) whole = co_await look_for(*row, pace);
+  if (row && names_chunks(*row)) whole = co_await look_for(*row, pace, std::move(at_hand));
   if (whole || !has_content(file, version)) {
     forget(file, version);
     co_return Status{};
@@ -27,9 +27,10 @@ Task<Status> LostChunks::bring(FileId file, Version version, Pace* pace) {
   co_return may_come_later(whole.error().code) ? whole : Status{};
 }
 
-Task<Status> LostChunks::look_for(VersionRow row, Pace* pace) {
+Task<Status> LostChunks::look_for(VersionRow row, Pace* pace, StoredVersionRef at_hand) {
   // A record that cannot be read is counted as such.
-  auto loaded = co_await contents_.load(row.lsn, 0);
+  Result<StoredVersionRef> loaded = std::move(at_hand);
+  if (!*loaded || (*loaded)->lsn != row.lsn) loaded = co_await contents_.load(row.lsn, 0);
   if (!loaded) co_return Status{};
   Status whole;
   size_t looked_up = 0;

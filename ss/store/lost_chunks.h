@@ -18,8 +18,8 @@ class LostChunks {
   LostChunks(StoreCore& core, Contents& contents, Repair& repair)
       : core_(core), contents_(contents), repair_(repair) {}
 
-  // An error: ask again later.
-  Task<Status> bring(FileId file, Version version, Pace* pace);
+  // An error: ask again later. `at_hand`: a record of it that need not be read again.
+  Task<Status> bring(FileId file, Version version, Pace* pace, StoredVersionRef at_hand = {});
   // Goes through the whole index: for a start before which some were lacking.
   Task<Status> bring_all();
   Task<void> try_again();
@@ -32,7 +32,7 @@ class LostChunks {
     bool told = false;
   };
   // The error says why one of them is still lost.
-  Task<Status> look_for(VersionRow row, Pace* pace);
+  Task<Status> look_for(VersionRow row, Pace* pace, StoredVersionRef at_hand);
   bool has_content(FileId file, Version version);
   void note(FileId file, Version version, const Error& why);
   void forget(FileId file, Version version);

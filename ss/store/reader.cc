@@ -25,7 +25,8 @@ Reader::Reader(StoreCore& core, Contents& contents, Versions& versions, ReadPins
         return contents.read_chunk(file, ref, through);
       }) {}
 
-Task<Result<StoredVersionRef>> Reader::open(FileId file, Version version, uint64_t offset, uint64_t size) {
+Task<Result<StoredVersionRef>> Reader::open(FileId file, Version version, uint64_t offset, uint64_t size,
+                                            bool for_bytes) {
   CO_ASSIGN_OR_RETURN(VersionRow row, versions_.durable_row(file, version));
   if (row.deleted()) co_return fail(Code::kNotFound, name_of(file) + ": deleted");
   if (row.trimmed) co_return std::unexpected(versions_.content_gone(row));
@@ -34,6 +35,8 @@ Task<Result<StoredVersionRef>> Reader::open(FileId file, Version version, uint64
     co_return fail(Code::kOutOfRange,
                    fmt::format("{}: {} is behind the end at {}", name_of(file), offset, row.size_bytes));
   }
+  if (for_bytes && offset == 0 && size >= std::min<uint64_t>(row.size_bytes, kChunkSizeMax))
+    contents_.expect_reader(row);
   auto loaded = co_await contents_.load(row.lsn, row.size_bytes);
   if (!loaded) co_return fail(loaded.error().code, name_of(file) + ": " + loaded.error().message);
   co_return loaded;
@@ -70,7 +73,8 @@ Task<Result<uint64_t>> Reader::hole_at(FileId file, Version version, uint64_t of
 }
 
 Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, uint32_t size) {
-  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, size));
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored,
+                      co_await open(file, version, offset, size, /*for_bytes=*/true));
   const uint64_t size_bytes = stored->record().size_bytes();
   const uint64_t end = std::min(size_bytes, offset + size);
   if (stored->is_inline()) co_return stored->inline_content.substr(offset, end - offset);

@@ -20,7 +20,8 @@ class Reader {
 
  private:
   // For a reader of `size` bytes from `offset` on: unless that is all of it, it is pinned.
-  Task<Result<StoredVersionRef>> open(FileId file, Version version, uint64_t offset, uint64_t size);
+  Task<Result<StoredVersionRef>> open(FileId file, Version version, uint64_t offset, uint64_t size,
+                                      bool for_bytes = false);
 
   Contents& contents_;
   Versions& versions_;

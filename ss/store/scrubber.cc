@@ -259,7 +259,8 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       if (name) CO_RETURN_IF_ERROR(learn_name(name->object, name->meta_version, name->place));
       if (version && version->trimmed) empty_versions_.found(*version);
       if (version && version->size_bytes > kInlineSizeMax)
-        (void)co_await lost_chunks_.bring(version->file, version->version, pace);
+        (void)co_await lost_chunks_.bring(version->file, version->version, pace,
+                                          decode_stored_version(*record).value_or(nullptr));
     }
     if (count) compactor_.recount(*record, &*count);
     const bool good = co_await repair_.is_sound(*std::move(record));
