@@ -2,7 +2,7 @@
 # A store of FILES (default 1000000) files on rotating disks, with nothing of it in the page cache (bench/seeks/rotating_disk.cc).
 #   return: all machines start, one half lacking CHANGED (default 3000) files from all over the store; until both have them.
 #   stat, read, overwrite: of 1,000 such files by 32 clients, after something has pushed the store out of the cache.
-#   tree: GET -r of 20,000 texts of 4 KiB.
+#   tree, documents: GET -r of 20,000 texts of 4 KiB; of 400 files of 500 KB.
 #   puts-beside-reads: the mean time of one client's sync puts, while 32 others read such files.
 #   big-put-beside-downloads: a sync put of 20 MB, while eight clients fetch big files over and over.
 # One JSON line for each: the milliseconds, how often a server was taken for failed, and the ratio to the time on the real disk.
@@ -70,7 +70,7 @@ round() { # LD_PRELOAD
   understudy down >&2
   timed return come_back "$1"
   for op in stat read overwrite; do timed $op on_heap 1000 $op-once; done
-  timed tree understudy --timeout 300s GET -r /tree "$(mktemp -d -p "$folder")"
+  for tree in tree documents; do timed $tree understudy --timeout 300s GET -r /$tree "$(mktemp -d -p "$folder")"; done
   puts_beside_reads
   big_put_beside_downloads
   understudy down >&2
@@ -79,6 +79,8 @@ round() { # LD_PRELOAD
 understudy up >&2
 measure --text --size 100 --heap /heap --filled 0 --files-once "$files" fill >&2
 measure --text --heap /tree --filled 0 --files-once 20000 fill >&2
+mkdir "$folder/documents" && head -c 200000000 /dev/urandom | split -b 500000 - "$folder/documents/"
+understudy PUT -r "$folder/documents" /documents >&2
 for n in {1..8}; do random_mb 100 && understudy PUT "$folder/random" "/big$n" >&2; done
 understudy WAIT 600 >&2
 understudy GET /heap/d0/f0 "$folder/new" >&2

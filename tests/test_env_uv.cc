@@ -27,7 +27,7 @@ using namespace std::chrono_literals;
 bool no_room_to_sync = false;
 bool says_nothing_is_there = false;  // To whoever does not want to wait for the disk.
 int looks_in_vain = 0;               // So many of those come before the disk has answered.
-std::vector<std::pair<off_t, off_t>> asked_ahead;  // Places and sizes.
+std::vector<std::pair<off_t, off_t>> asked_ahead;  // Places and sizes, in KiB.
 // What a file system makes of a write with O_DIRECT.
 enum class Direct : uint8_t { kTakes, kTakesInPart, kRefuses };
 Direct direct = Direct::kTakes;
@@ -382,7 +382,8 @@ TEST(UvRuntimeTest, NeighboursThatMissTheCacheAreReadTogetherAndScatteredOnesAlo
   world.run(miss_at(world.env(0), world.folder() + "/a", scattered));
   EXPECT_TRUE(asked_ahead.empty());
   world.run(miss_at(world.env(0), world.folder() + "/b", {900, 0, 600, 4096, 700, 800}));
-  EXPECT_EQ(asked_ahead, (std::vector<std::pair<off_t, off_t>>{{512 << 10, 512 << 10}}));
+  const std::vector<std::pair<off_t, off_t>> whole_and_pieces = {{512, 512}, {640, 128}, {768, 128}, {896, 128}};
+  EXPECT_EQ(asked_ahead, whole_and_pieces);
 }
 
 Task<void> write_behind_reads(Env& env, std::string path) {
@@ -496,7 +497,7 @@ extern "C" ssize_t preadv2(int file, const iovec* pieces, int count, off_t offse
 }
 
 extern "C" int posix_fadvise(int, off_t offset, off_t size, int advice) noexcept {
-  if (advice == POSIX_FADV_WILLNEED) understudy::asked_ahead.emplace_back(offset, size);
+  if (advice == POSIX_FADV_WILLNEED) understudy::asked_ahead.emplace_back(offset >> 10, size >> 10);
   return 0;
 }
 

@@ -121,6 +121,15 @@ TEST_F(SessionsTest, JobsThatStartTogetherShareTheirHashes) {
   EXPECT_EQ(workers_.begun, 5u);
 }
 
+TEST_F(SessionsTest, EqualTriesDoNotPileUpWithoutEnd) {
+  for (int i = 0; i < 1100; ++i) log_in("right-right");
+  EXPECT_GT(said("come again"), 50u);
+  end_hashes();
+  attempts_.clear();
+  for (int i = 0; i < 100; ++i) log_in(std::string(2000, 'x'));
+  EXPECT_GT(said("come again"), 30u);
+}
+
 TEST_F(SessionsTest, AHashThatIsSharedLetsNobodyGuessWhoIsHeldUp) {
   for (uint32_t i = 1; i < LoginThrottle::kGuessesAtOnce; ++i) {
     log_in("guess-" + std::to_string(i));

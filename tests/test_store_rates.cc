@@ -75,6 +75,17 @@ TEST_F(StoreRates, TheScrubberReadsNothingTwice) {
   EXPECT_LT(ss_.disk().calls(sim::DiskCall::kRead) - before, 36);  // One for each MiB, and the index.
 }
 
+TEST_F(StoreRates, NorTheRecordsOfChunkedFiles) {
+  ASSERT_TRUE(ss_.open());
+  for (uint64_t file = 1; file <= 100; ++file) ss_.upload(file, some_bytes(file, 70'000));
+  ASSERT_TRUE(ss_.await(ss_->close()));
+  ASSERT_TRUE(ss_.reopen());
+  world_.run_for(1min);
+  const uint64_t before = ss_.disk().calls(sim::DiskCall::kRead);
+  ASSERT_TRUE(scrubs_within(1h));
+  EXPECT_LT(ss_.disk().calls(sim::DiskCall::kRead) - before, 100);
+}
+
 TEST_F(StoreRates, ARepairDoesNotWaitForThatOfCompaction) {
   open();
   ss_.put(1, "stays");

@@ -13,6 +13,7 @@
 #include <chrono>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -71,20 +72,22 @@ bool is_cached(int file, off_t from, off_t to) {
   return !told || std::ranges::all_of(pages, [](unsigned char flags) { return (flags & 1) != 0; });
 }
 
+std::optional<Instant> asked_for(ino_t file, off_t from, off_t to) {
+  const std::lock_guard held(disk().lock);
+  const auto& asked = disk().asked[file];
+  const auto behind = asked.upper_bound(from);
+  if (behind == asked.begin()) return std::nullopt;
+  const auto [end, come_at] = std::prev(behind)->second;
+  if (to > end || std::chrono::steady_clock::now() >= come_at + kAskedStays) return std::nullopt;
+  return come_at;
+}
+
 void wait_for_read(int file, off_t from, off_t bytes) {
   const struct stat it = about(file);
   const off_t to = std::min(from + bytes, it.st_size);
   if (to <= from || is_cached(file, from, to)) return;
+  if (const auto come_at = asked_for(it.st_ino, from, to)) return std::this_thread::sleep_until(*come_at);
   std::unique_lock held(disk().lock);
-  const auto& asked = disk().asked[it.st_ino];
-  if (const auto behind = asked.upper_bound(from); behind != asked.begin()) {
-    const auto [end, come_at] = std::prev(behind)->second;
-    if (to <= end && std::chrono::steady_clock::now() < come_at + kAskedStays) {
-      held.unlock();
-      std::this_thread::sleep_until(come_at);
-      return;
-    }
-  }
   const off_t last = std::exchange(disk().read_end, to);
   const bool goes_on =
       std::exchange(disk().read_file, it.st_ino) == it.st_ino && from >= last && from <= last + kReadAhead;
@@ -141,11 +144,15 @@ ssize_t preadv64v2(int file, const iovec* pieces, int count, off64_t offset, int
 }
 
 int posix_fadvise(int file, off_t offset, off_t bytes, int advice) noexcept {
-  if (advice != POSIX_FADV_WILLNEED) return 0;
+  const struct stat it = about(file);
+  const off_t to = std::min(offset + bytes, it.st_size);
+  if (advice != POSIX_FADV_WILLNEED || to <= offset || is_cached(file, offset, to) ||
+      asked_for(it.st_ino, offset, to))
+    return 0;
   const Instant come_at = book_arm(kSeek + passing(bytes));
   const std::lock_guard held(disk().lock);
   disk().read_file = 0;
-  disk().asked[about(file).st_ino][offset] = {offset + bytes, come_at};
+  disk().asked[it.st_ino][offset] = {offset + bytes, come_at};
   return 0;
 }
 

@@ -518,7 +518,9 @@ Task<void> PutTree::put(PutEntry entry) {
     auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes, mode, kept_bytes);
     co_await adding;
   } else {
-    auto spawning = tree_.spawn(local, put_large(entry), Tree::weight(only_mode_of ? 0 : info.size_bytes));
+    const uint64_t weight = there == wire::KIND_FILE ? Tree::weight(only_mode_of ? 0 : info.size_bytes)
+                                                     : Tree::weight_of_new(info.size_bytes);
+    auto spawning = tree_.spawn(local, put_large(entry), weight);
     co_await spawning;
   }
 }

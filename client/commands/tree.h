@@ -30,8 +30,10 @@ inline std::string join_remote(const std::string& folder, const std::string& nam
 struct Tree {
   // What a task takes of the room for those at once: what it may hold in memory, about.
   static constexpr uint64_t kSmall = 4, kLarge = 64, kRoom = 1024;
-  static uint64_t weight(uint64_t size_bytes) {
-    return size_bytes < (1 << 20) ? 16 : std::clamp(size_bytes >> 16, kLarge, kRoom / 4);
+  static uint64_t weight(uint64_t size_bytes) { return size_bytes < (1 << 20) ? 16 : kLarge; }
+  // Of a file that travels whole: four long ones fill any line, and each holds some 25 MB.
+  static uint64_t weight_of_new(uint64_t size_bytes) {
+    return std::max(weight(size_bytes), std::min(size_bytes >> 16, kRoom / 4));
   }
   // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
   static constexpr uint64_t kRead = 4096;

@@ -40,12 +40,15 @@ struct FileSink::Part {
     if (Status whole = hole_upto ? file->truncate(*hole_upto) : Status{}; !whole)
       return failed(whole.error());
     if (Status written = file->check_written(); !written) return failed(written.error());
-    const auto before = folder->info(name);
+    auto before = folder->info(name);
+    if (before && before->kind == FileInfo::Kind::kFile) {
+      // Else XFS has the new name long before the bytes, and a power cut leaves neither the old file nor the
+      // new.
+      file->begin_write_back();
+      before = folder->info(name);
+    }
     const bool replaces = before && before->kind == FileInfo::Kind::kFile;
     if (replaces && may_replace) RETURN_IF_ERROR(may_replace(*before));
-    // Else XFS has the new name long before the bytes, and a power cut leaves neither the old file nor the
-    // new.
-    if (replaces) file->begin_write_back();
     if (attributes.mode) {
       *attributes.mode &= kModeTaken;
     } else {

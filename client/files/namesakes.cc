@@ -36,8 +36,9 @@ bool Namesakes::is_listed(const std::string& name) {
 }
 
 bool Namesakes::are_one(const std::string& one, const std::string& other) {
-  const bool found = folder_->info(one).has_value();
-  if (found != folder_->info(other).has_value()) return false;
+  const bool found_one = folder_->info(one).has_value(), found = folder_->info(other).has_value();
+  // A worker may have put the file in place between the two looks.
+  if (found != found_one && found != folder_->info(one).has_value()) return false;
   if (found && listed()) return !is_listed(one) || !is_listed(other);
   return may_try_ ? tried_as_one(one, other) : !traits_.letter_case;
 }

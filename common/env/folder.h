@@ -23,7 +23,7 @@ class LocalFile : public File {
   }
   // What closing it would tell: a network file system says only then that the writes failed. It is no sync.
   virtual Status check_written() = 0;
-  // Its bytes set out for the disk now, not in half a minute. Nobody waits for them.
+  // Its bytes set out for the disk now, not in half a minute. It is no sync, but may take as long.
   virtual void begin_write_back() {}
   // Hard links; true if that cannot be told.
   virtual bool has_other_names() const { return false; }

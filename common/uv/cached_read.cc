@@ -24,6 +24,7 @@ class ReadItem final : public PoolItem {
 
   // All that the page cache has, on the loop. True: that is the whole answer.
   bool read_cached() {
+    file_->was_read = true;
     while (file_->reads_without_waiting && done_ < size_) {
       iovec where{bytes_.data() + done_, size_ - done_};
       ssize_t count = retried([&] { return preadv2(number_, &where, 1, offset_ + done_, RWF_NOWAIT); });
@@ -104,11 +105,17 @@ class SecondLook final : public Flushable {
 
 }  // namespace
 
-// Not where the file system may wait for it.
 void ask_ahead(const Descriptor& file, uint64_t offset, uint64_t size) {
-  if (file.reads_without_waiting)
-    (void)posix_fadvise(file.number, static_cast<off_t>(offset), static_cast<off_t>(size),
+  if (!file.was_read || !file.reads_without_waiting) return;
+  const auto ask = [&](uint64_t from, uint64_t bytes) {
+    (void)posix_fadvise(file.number, static_cast<off_t>(offset + from), static_cast<off_t>(bytes),
                         POSIX_FADV_WILLNEED);
+  };
+  // Linux takes of each call what fits one request of the disk, and passes over what is on its way.
+  constexpr uint64_t kAlwaysTaken = 128 << 10;
+  ask(0, size);
+  for (uint64_t from = kAlwaysTaken; from < size; from += kAlwaysTaken)
+    ask(from, std::min(kAlwaysTaken, size - from));
 }
 
 Future<Result<Bytes>> read_through_cache(UvLoop& loop, std::shared_ptr<Descriptor> file, uint64_t offset,

@@ -407,13 +407,15 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
     Descriptor file(number, path);
     // XFS wants the whole range free, also what it has allocated already.
     struct stat about;
-    const off_t from = fstat(number, &about) == 0 && about.st_blocks * 512 >= about.st_size ? about.st_size : 0;
+    if (fstat(number, &about) != 0) return bytes_error(path, errno);
+    const off_t from = about.st_blocks * 512 >= about.st_size ? about.st_size : 0;
+    const off_t first_hole = about.st_size == 0 ? 0 : std::max<off_t>(lseek(number, 0, SEEK_HOLE), 0);
     const off_t more = static_cast<off_t>(size) - from;
     const bool allocated = more <= 0 || retried([&] { return fallocate(number, 0, from, more); }) == 0;
     if (!allocated && errno != EOPNOTSUPP && errno != ENOSYS) return bytes_error(path + ": allocating", errno);
     // ZFS says yes, and makes a hole.
     if (fstat(number, &about) != 0) return bytes_error(path, errno);
-    if (!allocated || static_cast<uint64_t>(about.st_blocks) * 512 < size) RETURN_IF_ERROR(fill_up(file, size));
+    if (!allocated || static_cast<uint64_t>(about.st_blocks) * 512 < size) RETURN_IF_ERROR(fill_up(file, static_cast<uint64_t>(first_hole), size));
     if (retried([&] { return fsync(number); }) != 0) return sync_error(path, errno);
     return {};
   }
@@ -425,11 +427,11 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
   }
 
  private:
-  // From its first hole on. Not with zeros: a file system that compresses would keep none.
-  static Status fill_up(const Descriptor& file, uint64_t size) {
+  // Not with zeros: a file system that compresses would keep none.
+  static Status fill_up(const Descriptor& file, uint64_t from, uint64_t size) {
     std::vector<uint64_t> noise(128 << 10);
     std::mt19937_64 random(std::random_device{}());
-    for (uint64_t at = static_cast<uint64_t>(std::max<off_t>(lseek(file.number, 0, SEEK_HOLE), 0)); at < size;) {
+    for (uint64_t at = from; at < size;) {
       std::ranges::generate(noise, std::ref(random));
       const uint64_t piece = std::min<uint64_t>(noise.size() * sizeof(uint64_t), size - at);
       ssize_t taken = retried([&] { return pwrite(file.number, noise.data(), piece, static_cast<off_t>(at)); });

@@ -23,7 +23,7 @@ FileInfo file_info(const struct stat& about);
 // For utimensat(), of a time of modification.
 std::array<timespec, 2> times_to_set(const FileTime& time);
 
-// They set out for the page cache.
+// They set out for the page cache, if the file system is known to read without waiting.
 void ask_ahead(const Descriptor& file, uint64_t offset, uint64_t size);
 Future<Result<Bytes>> read_through_cache(UvLoop& loop, std::shared_ptr<Descriptor> file, uint64_t offset,
                                          uint32_t size);

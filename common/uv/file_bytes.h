@@ -21,7 +21,7 @@ inline constexpr uint64_t kDirectBlock = 4096;
 // So much is read by one call, wherever it begins and ends.
 inline constexpr uint64_t kDirectAtOnce = (2 << 20) - 2 * kDirectBlock;
 
-// An open file description. Counted on the loop thread; the pool uses the numbers only.
+// An open file description. Of its fields the pool uses the numbers only.
 class Descriptor {
  public:
   Descriptor(int n, std::string p) : number(n), path(std::move(p)) {}
@@ -38,6 +38,7 @@ class Descriptor {
 
   const int number;
   const std::string path;
+  bool was_read = false;
   bool reads_without_waiting = true;  // Until the file system says that it cannot.
   bool direct = false;                // Opened with O_DIRECT: whole blocks into aligned memory.
 

@@ -164,6 +164,9 @@ class Waiting {
   uint32_t* count_;
 };
 
+// That wait without taking a place.
+constexpr uint32_t kEqualTriesMax = 1000;
+
 int64_t seconds_of(Duration wait) { return std::chrono::ceil<std::chrono::seconds>(wait).count(); }
 
 }  // namespace
@@ -210,7 +213,8 @@ Task<Result<Sessions::Checked>> Sessions::try_password(std::string user, std::st
   EqualTries::Try equal(&equal_tries_, guess + who);
   {
     std::optional<Waiting> waiting;
-    if (equal.under_way() <= options_.hashes_at_once) waiting.emplace(&hashes_waiting_);
+    const bool is_cheap = equal.under_way() <= kEqualTriesMax && hashing->password.size() <= kPasswordSizeMax;
+    if (equal.under_way() <= options_.hashes_at_once || !is_cheap) waiting.emplace(&hashes_waiting_);
     co_await hashing_.acquire(1);
   }
   SemaphoreTurn turn(&hashing_);

@@ -109,6 +109,7 @@ class SimDisk {
     strike_at_ = crash_points_ + n;
     strike_ = std::move(action);
   }
+  std::optional<std::pair<uint64_t, uint64_t>> asked_ahead;  // The last place and size, in whichever file.
   uint64_t calls() const { return std::accumulate(calls_.begin(), calls_.end(), uint64_t{0}); }  // Of any kind, so far.
   uint64_t calls(DiskCall call) const { return calls_[static_cast<size_t>(call)]; }
   // Becomes what `other` would be after a power cut now; `other` is left as it is.

@@ -56,6 +56,8 @@ class SimFile final : public LocalFile, public DirectIo {
 
   bool is_cached(uint64_t, uint32_t) const override { return false; }
 
+  void will_read(uint64_t offset, uint64_t size) override { disk_.asked_ahead = {{offset, size}}; }
+
   Future<Status> read_direct(uint64_t offset, uint32_t size, ReadFor, Look look) override {
     Promise<Status> promise(process_.env().executor);
     read_then(offset, size, [promise, look = std::move(look)](Result<Bytes> bytes) {

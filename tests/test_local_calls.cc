@@ -1,7 +1,9 @@
-// Files that are fetched onto a slow local disk, where workers make and finish them.
+// Files on a slow local disk, where workers make and finish those that are fetched, and open and close those
+// that are stored.
 #include <gtest/gtest.h>
 
 #include "client/files/file_sink.h"
+#include "client/files/source_tree.h"
 #include "tests/sim/sim_world.h"
 
 namespace understudy::client {
@@ -10,9 +12,9 @@ namespace {
 using namespace std::chrono_literals;
 using Names = std::vector<std::string>;
 
-class FileSinkTest : public testing::Test {
+class LocalCallsTest : public testing::Test {
  protected:
-  FileSinkTest() {
+  LocalCallsTest() {
     host_.disk.put("/share/file", "old");
     host_.work_takes = 10ms;
   }
@@ -27,7 +29,7 @@ class FileSinkTest : public testing::Test {
   static Task<void> fetch(Env& env, LocalCalls* calls_outliving, std::string path, FileSink::MayReplace may,
                           std::optional<Status>* done_outliving) {
     auto sink = co_await FileSink::create(env, calls_outliving, std::move(path));
-    CHECK(sink && co_await (*sink)->write("new"));
+    if (!sink || !co_await (*sink)->write("new")) co_return;
     *done_outliving = co_await (*sink)->finish({}, std::move(may));
   }
   Names names() { return env_.disk.list("/share").value(); }
@@ -41,7 +43,7 @@ class FileSinkTest : public testing::Test {
   TaskGroup tasks_{env_.executor};
 };
 
-TEST_F(FileSinkTest, ACallThatIsSlowNowAndThenStaysOnTheLoop) {
+TEST_F(LocalCallsTest, ACallThatIsSlowNowAndThenStaysOnTheLoop) {
   for (int n = 0; n < 100; ++n) {
     calls_take(20ms, 2);
     calls_take(50us, 10);
@@ -49,7 +51,7 @@ TEST_F(FileSinkTest, ACallThatIsSlowNowAndThenStaysOnTheLoop) {
   EXPECT_FALSE(calls_.are_slow());
 }
 
-TEST_F(FileSinkTest, OnASlowDiskFilesAreMadeSideBySide) {
+TEST_F(LocalCallsTest, OnASlowDiskFilesAreMadeSideBySide) {
   calls_take(1ms, 10);
   std::optional<Status> other;
   tasks_.spawn(fetch(env_, &calls_, "/share/file", {}, &done_));
@@ -62,7 +64,7 @@ TEST_F(FileSinkTest, OnASlowDiskFilesAreMadeSideBySide) {
   EXPECT_EQ(host_.disk.peek("/share/file"), "new");
 }
 
-TEST_F(FileSinkTest, AFileThatIsSavedWhileTheWorkerIsAwaitedStays) {
+TEST_F(LocalCallsTest, AFileThatIsSavedWhileTheWorkerIsAwaitedStays) {
   calls_take(1ms, 10);
   const auto if_as_before = [](const FileInfo& now) {
     return now.size_bytes == 3 ? Status() : fail(Code::kConflict, "saved");
@@ -76,18 +78,30 @@ TEST_F(FileSinkTest, AFileThatIsSavedWhileTheWorkerIsAwaitedStays) {
   EXPECT_EQ(host_.disk.peek("/share/file"), "somebody's");
 }
 
-TEST_F(FileSinkTest, AnInterruptionLeavesNothingWhateverTheWorkerIsYetToDo) {
+TEST_F(LocalCallsTest, AnInterruptionLeavesNothingWhateverTheWorkerIsYetToDo) {
   calls_take(1ms, 10);
   for (const Duration after : {5ms, 15ms}) {
     TaskGroup command(env_.executor);
     command.spawn(fetch(env_, &calls_, "/share/file", {}, &done_));
     world_.run_for(after);
     remove_unfinished_files();
-    command.cancel();
-    world_.run_for(1s);
+    world_.run_for(6ms);  // The worker has had its turn.
     EXPECT_EQ(names(), Names{"file"});
     EXPECT_EQ(host_.disk.peek("/share/file"), "old");
   }
+}
+
+TEST_F(LocalCallsTest, AFileThatIsSavedBeforeAWorkerClosesItCountsAsChanged) {
+  calls_take(1ms, 10);
+  SourceTree tree(env_, "/share");
+  const auto open = [&] {
+    return world_.await(process_, tree.open_next_file("/share/file", &calls_)).value();
+  };
+  EXPECT_EQ(world_.await(process_, FileSource::read_once(open(), 100, &calls_)), "old");
+  const auto source = open();
+  env_.clock.schedule(env_.clock.now() + 5ms, [this] { host_.disk.put("/share/file", "somebody's"); });
+  EXPECT_FALSE(world_.await(process_, FileSource::read_once(source, 100, &calls_)));
+  EXPECT_TRUE(source->changed());
 }
 
 }  // namespace
