@@ -51,8 +51,15 @@ TEST_F(LocalCallsTest, ACallThatIsSlowNowAndThenStaysOnTheLoop) {
   EXPECT_FALSE(calls_.are_slow());
 }
 
+TEST_F(LocalCallsTest, CallsComeBackToTheLoopWhenTheyAreQuickAgain) {
+  calls_take(1ms, 1000);
+  EXPECT_TRUE(calls_.are_slow());
+  calls_take(50us, 50);
+  EXPECT_FALSE(calls_.are_slow());
+}
+
 TEST_F(LocalCallsTest, OnASlowDiskFilesAreMadeSideBySide) {
-  calls_take(1ms, 10);
+  calls_take(1ms, 30);
   std::optional<Status> other;
   tasks_.spawn(fetch(env_, &calls_, "/share/file", {}, &done_));
   tasks_.spawn(fetch(env_, &calls_, "/share/other", {}, &other));
@@ -65,7 +72,7 @@ TEST_F(LocalCallsTest, OnASlowDiskFilesAreMadeSideBySide) {
 }
 
 TEST_F(LocalCallsTest, AFileThatIsSavedWhileTheWorkerIsAwaitedStays) {
-  calls_take(1ms, 10);
+  calls_take(1ms, 30);
   const auto if_as_before = [](const FileInfo& now) {
     return now.size_bytes == 3 ? Status() : fail(Code::kConflict, "saved");
   };
@@ -79,7 +86,7 @@ TEST_F(LocalCallsTest, AFileThatIsSavedWhileTheWorkerIsAwaitedStays) {
 }
 
 TEST_F(LocalCallsTest, AnInterruptionLeavesNothingWhateverTheWorkerIsYetToDo) {
-  calls_take(1ms, 10);
+  calls_take(1ms, 30);
   for (const Duration after : {5ms, 15ms}) {
     TaskGroup command(env_.executor);
     command.spawn(fetch(env_, &calls_, "/share/file", {}, &done_));
@@ -92,7 +99,7 @@ TEST_F(LocalCallsTest, AnInterruptionLeavesNothingWhateverTheWorkerIsYetToDo) {
 }
 
 TEST_F(LocalCallsTest, AFileThatIsSavedBeforeAWorkerClosesItCountsAsChanged) {
-  calls_take(1ms, 10);
+  calls_take(1ms, 30);
   SourceTree tree(env_, "/share");
   const auto open = [&] {
     return world_.await(process_, tree.open_next_file("/share/file", &calls_)).value();

@@ -1,9 +1,10 @@
 // Calls of a local file system that are made for each file of a tree. They are made on the ready loop, which
-// is cheapest, until they prove slow, as on a network share or a stick. From then on workers make them:
-// several at once, and no answer of a server waits behind them.
+// is cheapest, unless they prove slow, as on a network share or a stick. Then workers make them: several at
+// once, and no answer of a server waits behind them.
 #pragma once
 
 #include <algorithm>
+#include <utility>
 
 #include "common/env/aside.h"
 
@@ -17,11 +18,19 @@ class LocalCalls {
   // `call` owns all that it uses.
   template <class Call, class Value = std::invoke_result_t<Call>>
   Task<Value> make(Call call) {
-    if (are_slow()) co_return co_await aside(env_, std::move(call));
-    const Instant began = env_.clock.now();
-    Value value = call();
-    slow_ = std::max(0, slow_ + (env_.clock.now() - began >= kSlow ? 2 : -1));
-    co_return value;
+    auto timed = [clock = &env_.clock, call = std::move(call)] {
+      const Instant began = clock->now();
+      Value value = call();
+      return std::pair(std::move(value), clock->now() - began);
+    };
+    std::pair<Value, Duration> made;
+    if (are_slow()) {
+      made = co_await aside(env_, std::move(timed));
+    } else {
+      made = timed();
+    }
+    slow_ = std::clamp(slow_ + (made.second >= kSlow ? 2 : -1), 0, 4 * kSlowOnes);
+    co_return std::move(made.first);
   }
 
  private:
