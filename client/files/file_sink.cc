@@ -141,7 +141,7 @@ Task<Status> FileSink::write(Bytes bytes) {
     if ((is_end || next != zeros) && at > from) {
       if (!zeros) {
         std::vector<Bytes> pieces;
-        pieces.push_back(from == 0 && is_end ? std::move(bytes) : bytes.substr(from, at - from));
+        pieces.push_back(from == 0 && is_end ? std::exchange(bytes, {}) : bytes.substr(from, at - from));
         auto writing = here ? part_->file->write_here(begin + from, std::move(pieces))
                             : part_->file->write(begin + from, std::move(pieces), Sync::kNo);
         if (Status written = co_await writing; !written) co_return part_->failed(written.error());
