@@ -57,7 +57,8 @@ fi
 if plug_in btrfs 320M; then
   cluster=$disk/cluster
   check 'a cluster starts on btrfs' understudy up
-  check 'with no zeros ahead, which would keep their space' test "$(cat "$cluster"/nm1/raft/log/* | wc -c)" -lt 100000
+  log_is_short() { local bytes; bytes=$(cat "$cluster"/nm1/raft/log/* | wc -c) && ((bytes > 0 && bytes < 100000)); }
+  check 'with no zeros ahead, which would keep their space' log_is_short
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
   check 'no server maps a file of it for writing' maps_nothing
   check 'a backup is made' understudy BACKUP "$disk/backup"

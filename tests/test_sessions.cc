@@ -110,7 +110,7 @@ TEST_F(SessionsTest, AsManyAreHashedAtOnceAsThereAreProcessors) {
   EXPECT_EQ(said("in"), 10u);
 }
 
-TEST_F(SessionsTest, JobsThatStartTogetherShareTheirHashes) {
+TEST_F(SessionsTest, CommandsThatStartTogetherShareTheirHashes) {
   for (int i = 0; i < 200; ++i) log_in("right-right");
   for (int i = 0; i < 100; ++i) log_in("old-password");
   end_hashes();

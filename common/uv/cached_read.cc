@@ -43,7 +43,7 @@ class ReadItem final : public PoolItem {
     static thread_local ReadAround around;
     const uint64_t at = offset_ + done_;
     if (!around.missed(file_->path, at)) return;
-    ask_ahead(*file_, at - at % ReadAround::kStretch, ReadAround::kStretch);
+    ask_ahead(*file_, at - at % ReadAround::kNeighbourhood, ReadAround::kNeighbourhood);
   }
 
   // Linux 5.9 and 5.10 may answer nothing although there is more, which is not in the page cache.

@@ -13,13 +13,13 @@ namespace understudy {
 class ReadAround {
  public:
   // A rotating disk takes half as long for so much as for a seek.
-  static constexpr uint64_t kStretch = 512 << 10;
+  static constexpr uint64_t kNeighbourhood = 512 << 10;
 
-  // True: the stretch in which `offset` lies is to be read.
+  // True: the neighbourhood in which `offset` lies is to be read.
   bool missed(std::string_view path, uint64_t offset) {
-    const uint64_t stretch = std::hash<std::string_view>()(path) + offset / kStretch;
-    recent_[next_++ % recent_.size()] = stretch;
-    return std::ranges::count(recent_, stretch) == kMisses;
+    const uint64_t neighbourhood = std::hash<std::string_view>()(path) + offset / kNeighbourhood;
+    recent_[next_++ % recent_.size()] = neighbourhood;
+    return std::ranges::count(recent_, neighbourhood) == kMisses;
   }
 
  private:

@@ -164,7 +164,7 @@ class Waiting {
   uint32_t* count_;
 };
 
-// That wait without taking a place.
+// So many may wait without counting in the queue; each holds a request in memory.
 constexpr uint32_t kEqualTriesMax = 1000;
 
 int64_t seconds_of(Duration wait) { return std::chrono::ceil<std::chrono::seconds>(wait).count(); }

@@ -2,7 +2,7 @@
 // on. A token is signed by a key of the catalogue, expires, and is over when the user's
 // password changes; the client library renews it in time.
 //
-// Passwords are hashed by workers, as many at once as there are processors: that bounds the memory. Of those who wait for
+// Passwords are hashed by workers, only `hashes_at_once` at a time: that bounds the memory. Of those who wait for
 // their turn whoever has left is passed over, and when the queue is long the next are told when to come again.
 // Whoever guesses is slowed down (nm/core/login_throttle.h).
 #pragma once

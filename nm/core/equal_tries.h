@@ -1,5 +1,5 @@
-// Log-ins that are under way with the same password, as of jobs that start together: what a hash says for one
-// holds for all. Nothing of a password is remembered when the last of them has ended. Pure.
+// Log-ins that are under way with the same password, as of commands that start together: what a hash says for
+// one holds for all. Nothing of a password is remembered when the last of them has ended. Pure.
 #pragma once
 
 #include <cstdint>
