@@ -105,6 +105,31 @@ TEST_P(ResyncCost, AnEmptyHalfGetsContentsBeforeTheTombstonesOfPurgedFiles) {
   EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
 }
 
+// Each lies in another partition. In the order of those, each would cost a seek on both halves.
+TEST_P(ResyncCost, AnEmptyHalfGetsFilesInTheOrderInWhichTheyWereMade) {
+  constexpr uint32_t kMade = 200;
+  start();
+  world_.host("alice").disk.put("/f", "one");
+  for (uint32_t n = 0; n < kMade; ++n) ASSERT_FALSE(perform(fmt::format("PUT /f /f{}", n)).contains("error:"));
+  ASSERT_TRUE(until_in_sync(true));
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(until_in_sync(false));
+  ASSERT_FALSE(perform("REPLACE ss1_backup").contains("error:"));
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  auto* catalogue = const_cast<Catalogue*>(cluster_.catalogue());
+  std::vector<Job> queued;
+  ASSERT_TRUE(world_.run_until(
+      [&] {
+        queued = catalogue->jobs(catalogue->server("ss1_backup")->id, 0, 2 * kMade);
+        std::erase_if(queued, [](const Job& job) { return !job.to; });
+        return queued.size() == kMade;
+      },
+      30s));
+  EXPECT_TRUE(std::ranges::is_sorted(queued, {}, [](const Job& job) { return number(job.object) & kObjectCountMask; }));
+  ASSERT_TRUE(until_in_sync(true));
+  EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
+}
+
 // Their jobs tell of no bytes, and a half keeps chunks without a version for ten minutes only.
 TEST_P(ResyncCost, DeletedFilesTravelOnceOverASlowLine) {
   constexpr uint64_t kDeleted = 12;

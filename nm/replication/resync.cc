@@ -28,7 +28,6 @@ namespace understudy {
 namespace {
 
 constexpr uint32_t kFilesCompared = 2000;
-constexpr size_t kTombstonesKeptMax = 2'000'000;  // 64 MB.
 constexpr uint64_t kRescuedBytesMin = 16 << 10;
 constexpr uint64_t kRescuedLastBytes = 16 << 20;
 constexpr uint64_t kRescuesNamed = 2000;
@@ -189,23 +188,24 @@ Task<Status> Resync::compare(std::string source) {
   for (size_t at = 0; at < whole.size(); at += at_once) {
     const auto some = std::span(whole).subspan(at, std::min(at_once, whole.size() - at));
     CO_RETURN_IF_ERROR(co_await compare_partitions(source, {some.begin(), some.end()}));
-    if (tombstones_.size() >= kTombstonesKeptMax) CO_RETURN_IF_ERROR(co_await queue_tombstones());
+    if (never_had_.is_full()) CO_RETURN_IF_ERROR(co_await queue_never_had());
   }
-  co_return co_await queue_tombstones();
+  co_return co_await queue_never_had();
 }
 
 bool Resync::is_forgotten(FileId id) const { return !catalogue_->node(id) && !catalogue_->deleted_node(id); }
 
-Task<Status> Resync::queue_tombstones() {
-  while (!tombstones_.empty()) {
+Task<Status> Resync::queue_never_had() {
+  while (!never_had_.empty()) {
     NewJobs jobs;
-    for (; !tombstones_.empty() && jobs.size() < static_cast<int>(kFilesCompared); tombstones_.pop_front()) {
-      const Tombstone& one = tombstones_.front();
+    while (!never_had_.empty() && jobs.size() < static_cast<int>(kFilesCompared)) {
+      const FillingOrder::File file = never_had_.take();
       auto* job = jobs.Add();
-      job->set_object_id(number(one.file));
-      job->set_kind(wire::JOB_DELETE);
-      *job->mutable_to() = to_wire(one.version);
-      job->set_meta_version(one.meta_version);
+      job->set_object_id(number(file.id));
+      job->set_kind(file.is_tombstone ? wire::JOB_DELETE : wire::JOB_SYNC);
+      *job->mutable_to() = to_wire(file.head);
+      job->set_meta_version(file.meta_version);
+      job->set_bytes(file.bytes);
     }
     CO_RETURN_IF_ERROR(co_await queue_jobs(proposer_, target_, std::move(jobs)));
   }
@@ -258,9 +258,13 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       ahead.push_back({FileId{id}, plan.keep, target_view.head, plan.job ? source_view.head : plan.keep});
     }
     if (!plan.job && !plan.metadata) return;
-    if (big_ones == BigOnes::kLast && source_view.deleted && !target_view.present && plan.job && is_forgotten(FileId{id})) {
-      tombstones_.push_back({FileId{id}, plan.to, source_view.meta_version});
-      return;
+    if (big_ones == BigOnes::kLast && !target_view.present && plan.job) {
+      if (source_view.deleted && is_forgotten(FileId{id})) {
+        return never_had_.add({.id = FileId{id}, .head = plan.to, .meta_version = source_view.meta_version, .is_tombstone = true});
+      }
+      if (!source_view.deleted && in_log.node && !in_log.job) {
+        return never_had_.add({FileId{id}, plan.to, plan.metadata ? source_view.meta_version : 0, in_log.node->size_bytes});
+      }
     }
     if (in_log.job && does_it_all(*in_log.job, plan, source_view)) return;
     auto* job = jobs.mutable_add_jobs()->add_items();

@@ -5,7 +5,6 @@
 // What only the returning half has goes to the acting primary before it is set aside (nm/replication/rescue.h).
 #pragma once
 
-#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -18,6 +17,7 @@
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
 #include "nm/core/compare_halves.h"
+#include "nm/core/filling_order.h"
 #include "nm/replication/backlog.h"
 #include "nm/replication/rescue.h"
 #include "nm/replication/unfit_files.h"
@@ -80,7 +80,7 @@ class Resync {
   Task<Status> settle(std::string source);
   Task<Status> compare(std::string source);
   bool is_forgotten(FileId id) const;
-  Task<Status> queue_tombstones();
+  Task<Status> queue_never_had();
   bool may_be_left(FileId id, const HalfView& source, const HalfView& target, const HalvesPlan& plan);
   Status check_goes_on();
   // What the catalogue has of a file that a half has listed.
@@ -119,13 +119,7 @@ class Resync {
   Rescue::WorkerOf worker_of_;
   Rescue rescue_;
   Listed last_here_, last_there_;  // The big ones, at the source and at the target.
-  // Of files that cannot come back, and that the target never had. They are queued behind what has a content.
-  struct Tombstone {
-    FileId file;
-    Version version;
-    uint64_t meta_version;
-  };
-  std::deque<Tombstone> tombstones_;
+  FillingOrder never_had_;
   bool leaves_ = false;
   std::set<FileId> left_;
   std::optional<HeldBack> held_back_;
