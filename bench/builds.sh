@@ -27,6 +27,20 @@ commands() {
   for ((n = 0; n < $1; n++)); do understudy -q PUT "$0" "/command$n"; done
 }
 
+# As a program puts what it makes: one shell, and the next file when the last is stored.
+just_written() {
+  local n answer pid
+  coproc shell { "$bin/understudy" --data "$cluster" 2>&1; }
+  pid=$!
+  for ((n = 0; n < $1; n++)); do
+    echo $n >"$folder/written"
+    echo "PUT $folder/written /written$n" >&"${shell[1]}"
+    read -r answer <&"${shell[0]}" && [[ $answer = put* ]]
+  done
+  exec {shell[1]}>&-
+  wait $pid
+}
+
 logins() {
   seq "$1" | UNDERSTUDY_PASSWORD=$password \
     xargs -P "$1" -I N "$bin/understudy" --data "$cluster" --user jobs -q PUT "$0" /jobN
@@ -75,6 +89,7 @@ for ((round = 0; round < ${ROUNDS:-7}; round++)); do
       measure --sync --clients "$clients" put
     done >>"$cluster.json"
     [ -z "${CLIENTS-1}" ] || rate_of command 100 commands 100 >>"$cluster.json"
+    [ -z "${CLIENTS-1}" ] || rate_of just-written 100 just_written 100 >>"$cluster.json"
     [ "${BIG_MIB:-}" = 0 ] || measure --clients 1 --big-bytes $((${BIG_MIB:-256} << 20)) big |
       sed -n '/"op":"big/s/"mib_per_s"/"clients":1,"ops_per_s"/p' >>"$cluster.json"
     [ -z "${LOGINS:-}" ] || { UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER jobs && rate_of login "$LOGINS" logins "$LOGINS"; } >>"$cluster.json"

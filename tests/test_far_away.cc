@@ -68,6 +68,14 @@ TEST_F(FarClient, ADryRunOfTheWayBackTakesFewRoundTripsAndKeepsItsOrder) {
   EXPECT_EQ(dry.output(), lines + "synced /t: 300 changes to make, nothing is changed\n");
 }
 
+TEST_F(FarClient, APutIntoAFolderIsNotTriedOntoIt) {
+  disk().put("/f", "content");
+  run("CREATEFOLDER /d");
+  run("PUT /f /first");
+  EXPECT_EQ(end(begin("PUT /f /d/")) / kTrip, 3);
+  EXPECT_EQ(run("READ /d/f"), "content");
+}
+
 TEST_F(FarClient, SmallFoldersAreListedManyAtOnce) {
   for (int i = 0; i < 4000; ++i) disk().put(fmt::format("/tree/d{}/f", i), "x");
   EXPECT_LT(end(begin("PUT -r /tree /t")) / kTrip, 24);

@@ -140,8 +140,8 @@ std::string done_line(std::string_view what, const std::string& path, const wire
 void note_whose(Shell* shell, const ReadAnswer& answer);
 // Of an answer with `newer_away`.
 std::string missing_words(const ReadAnswer& answer);
-// Of the target of a file, as it was typed: NOT_FOUND if it ends in a slash and nothing has that name.
-Task<Status> check_folder_if_meant(Shell* shell, std::string typed);
+// Of the target of a file, as it was typed: NOT_FOUND if it ends in a slash and nothing has that name. True: it does, and a folder is there.
+Task<Result<bool>> check_folder_if_meant(Shell* shell, std::string typed);
 // At a prompt a content that ends within a line gets the rest of it.
 void end_line(Shell* shell, const OutputSink& sink);
 // "epoch.counter", "none"

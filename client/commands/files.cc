@@ -11,6 +11,8 @@ namespace {
 
 // Times of files go in steps: of two writes within one the second does not show. So the last one is to be older than that.
 constexpr Duration kTimeStep = std::chrono::milliseconds(20);
+// A write sets the time when it begins. One of so much has ended before anybody has seen that.
+constexpr uint64_t kWrittenAtOnceBytes = 256 << 10;
 
 // Standard input that carries the commands carries no contents.
 Status check_input_free(const Shell* shell, std::string_view command) {
@@ -89,14 +91,14 @@ std::string_view kind_name(wire::NodeKind kind) {
   }
 }
 
-Task<Status> check_folder_if_meant(Shell* shell, std::string typed) {
-  if (!typed.ends_with('/')) co_return Status{};
+Task<Result<bool>> check_folder_if_meant(Shell* shell, std::string typed) {
+  if (!typed.ends_with('/')) co_return false;
   CO_ASSIGN_OR_RETURN(const std::string path, shell->path(typed));
   const auto there = co_await shell->session.look_up(path, true);
   if (!there && there.error().code == Code::kUnavailable) co_return std::unexpected(there.error());
   if (there && there->kind() != wire::KIND_FOLDER)
     co_return fail(Code::kNotFolder, printable(path) + " is no folder; leave the last slash out to name that file");
-  if (there || there.error().code != Code::kNotFound) co_return Status{};
+  if (there || there.error().code != Code::kNotFound) co_return there.has_value();
   co_return fail(Code::kNotFound, printable(path) + ": no such folder; CREATEFOLDER it, or leave the last slash out to name a file");
 }
 
@@ -138,7 +140,7 @@ Task<Status> run_put(Shell* shell, Command command) {
   }
   if (command.has("--checksum")) co_return fail(Code::kInvalid, "--checksum compares trees; use it with -r");
   if (command.arguments.size() > 2) co_return co_await put_many(shell, std::move(command));
-  CO_RETURN_IF_ERROR(co_await check_folder_if_meant(shell, command.arguments[1]));
+  CO_ASSIGN_OR_RETURN(const bool is_folder, co_await check_folder_if_meant(shell, command.arguments[1]));
   ProgressBar bar(shell->out, "PUT " + printable(path), 0);
   UploadOptions options{.looks_first = true};
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };
@@ -148,9 +150,12 @@ Task<Status> run_put(Shell* shell, Command command) {
   } else if (auto info = shell->env.disk.info(local)) {
     bar.set_total(info->size_bytes);
   }
-  auto uploading = local == "-" ? upload_input(shell, command.value("--spool"), path, options)
-                                : put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
-  auto reply = co_await uploading;
+  Result<wire::VersionReply> reply = fail(Code::kIsFolder, "");
+  if (local == "-") {
+    reply = co_await upload_input(shell, command.value("--spool"), path, options);
+  } else if (!is_folder) {
+    reply = co_await put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
+  }
   if (!reply && reply.error().code == Code::kIsFolder && local != "-") {
     // Into it, as MOVE does.
     CO_ASSIGN_OR_RETURN(path, resolve_path(path, last_name(local)));
@@ -177,7 +182,10 @@ Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local,
   const std::optional<uint32_t> mode = options.attributes.mode;
   for (int left = 2;; --left) {
     CO_ASSIGN_OR_RETURN(auto source, open());
-    if (is_young(shell->env, source->info())) {
+    bool rests = is_young(shell->env, source->info());
+    // A file that is named has been written by then, as a rule. One that is come upon may be half way through being saved.
+    if (rests && of_tree == nullptr && source->size_bytes() <= kWrittenAtOnceBytes) rests = !co_await source->until_writes_show(kTimeStep);
+    if (rests) {
       auto rest = sleep_for(shell->env, kTimeStep);
       co_await rest;
       CO_ASSIGN_OR_RETURN(source, open());

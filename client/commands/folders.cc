@@ -214,11 +214,11 @@ Task<Status> run_move(Shell* shell, Command command) {
   if (command.arguments.size() > 2 || command.has("--skip-missing")) co_return co_await move_many(shell, std::move(command));
   CO_ASSIGN_OR_RETURN(std::string from, shell->path(command.arguments[0]));
   CO_ASSIGN_OR_RETURN(std::string to, shell->path(command.arguments[1]));
-  if (const Status meant = co_await check_folder_if_meant(shell, command.arguments[1]); !meant && meant.error().code != Code::kNotFolder) {
-    if (meant.error().code != Code::kNotFound) co_return meant;
+  if (const auto meant = co_await check_folder_if_meant(shell, command.arguments[1]); !meant && meant.error().code != Code::kNotFolder) {
+    if (meant.error().code != Code::kNotFound) co_return std::unexpected(meant.error());
     // A folder's new name may end in a slash.
     CO_ASSIGN_OR_RETURN(const wire::Location moved, co_await shell->session.look_up(from, false));
-    if (moved.kind() != wire::KIND_FOLDER) co_return meant;
+    if (moved.kind() != wire::KIND_FOLDER) co_return std::unexpected(meant.error());
   }
   wire::MoveRequest request;
   request.set_from(from);

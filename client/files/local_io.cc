@@ -154,6 +154,17 @@ std::optional<FileTime> FileSource::changed_at() const {
   return local != nullptr ? local->changed_at() : std::nullopt;
 }
 
+Task<bool> FileSource::until_writes_show(Duration longest) const {
+  const auto* local = dynamic_cast<const LocalFile*>(file_.get());
+  for (const Instant end = env_.clock.now() + longest; local != nullptr && env_.clock.now() < end;) {
+    const std::optional<bool> shows = local->shows_next_write();
+    if (!shows || !is_as_before()) break;
+    if (*shows) co_return true;
+    co_await sleep_for(env_, std::chrono::milliseconds(1));
+  }
+  co_return false;
+}
+
 bool FileSource::is_as_before() const {
   if (changed_at() != changed_at_) return false;  // Some programs put the time back behind their writes.
   auto now = env_.disk.info(path_);

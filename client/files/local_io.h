@@ -70,6 +70,8 @@ class FileSource : public Source {
   void take_as_it_is() { as_it_is_ = true; }
   // Its ctime, on a real disk.
   std::optional<FileTime> changed_at() const;
+  // Until a write would show in its times, for `longest` at most. False: that is not known, or it was written meanwhile.
+  Task<bool> until_writes_show(Duration longest) const;
 
  private:
   Future<Result<Bytes>> read_listed(uint64_t offset, uint32_t size);

@@ -7,6 +7,7 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <cstdlib>
 #include <cstring>
 #include <memory>
@@ -45,6 +46,11 @@ int write_all(int fd, BytesView text) {
     text.remove_prefix(written);
   }
   return 0;
+}
+
+bool takes_at_once(int fd, size_t bytes) {
+  pollfd stream{.fd = fd, .events = POLLOUT, .revents = 0};
+  return bytes <= PIPE_BUF && poll(&stream, 1, 0) > 0;
 }
 
 struct Work {
@@ -104,8 +110,13 @@ class ProcessConsole final : public Console {
   Task<Status> write_result(Env& env, Bytes bytes) override {
     auto work = std::make_shared<Work>();
     work->bytes = std::move(bytes);
-    auto writing = env.workers.run([work] { work->error = write_all(1, work->bytes); });
-    co_await writing;
+    const auto write = [work] { work->error = write_all(1, work->bytes); };
+    if (takes_at_once(1, work->bytes.size())) {
+      write();
+    } else {
+      auto writing = env.workers.run(write);
+      co_await writing;
+    }
     if (work->error != 0) co_return std::unexpected(output_error(work->error));
     co_return Status{};
   }

@@ -21,6 +21,7 @@
 #include "common/env/file_system_types.h"
 #include "common/uv/direct_run.h"
 #include "common/uv/disk_parts.h"
+#include "common/uv/file_clock.h"
 #include "common/uv/long_path.h"
 
 namespace understudy {
@@ -244,6 +245,8 @@ class UvFile final : public LocalFile, public DirectIo {
     const timespec& time = about.st_ctim;
     return FileTime{int64_t{time.tv_sec} * 1'000'000 + time.tv_nsec / 1000, static_cast<uint32_t>(time.tv_nsec % 1000)};
   }
+
+  std::optional<bool> shows_next_write() const override { return has_clock_passed(file_->number); }
 
   uint64_t hole_at(uint64_t offset) const override {
     // First: what is written behind the end after the question is no part of the hole.
