@@ -29,7 +29,8 @@ class LocalFile : public File {
   virtual bool has_other_names() const { return false; }
   // When anything of it changed last, which no program can set back. Not every disk knows.
   virtual std::optional<FileTime> changed_at() const { return std::nullopt; }
-  // Whether a write from now on would give it another time than it has. Nothing: the disk's clock is not known.
+  // Whether a write from now on would give it another time than it has. Nothing: the disk's clock is not
+  // known.
   virtual std::optional<bool> shows_next_write() const { return std::nullopt; }
   // So many bytes from there on lie in a hole, as far as its file system tells.
   virtual uint64_t hole_at(uint64_t /*offset*/) const { return 0; }

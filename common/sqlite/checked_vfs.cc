@@ -5,17 +5,20 @@
 #include <algorithm>
 #include <cstring>
 #include <new>
+#include <optional>
 
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/env/file_warmer.h"
 #include "common/sqlite/gathered_log.h"
+#include "common/sqlite/sync_pace.h"
 
 namespace understudy {
 
 struct CheckedVfs::Impl : sqlite3_vfs {
   std::string name;
   std::unique_ptr<FileWarmer> file_warmer, log_warmer;
+  std::optional<SyncPace> pace;
 };
 
 namespace {
@@ -30,6 +33,7 @@ struct CheckedFile {
   Bytes* page;         // One of them, for passing through.
   GatheredLog* log;    // Only of a write-ahead log.
   const std::unique_ptr<FileWarmer>* warmer;
+  CheckedVfs::Impl* layer;
   // Behind it stands the file of the VFS below.
   sqlite3_file* below() { return reinterpret_cast<sqlite3_file*>(this + 1); }
 };
@@ -80,9 +84,21 @@ int read_file(sqlite3_file* file, void* to, int amount, sqlite3_int64 offset) {
   return page_fits({page, static_cast<size_t>(size)}, static_cast<uint64_t>(begin)) ? SQLITE_OK : SQLITE_IOERR_DATA;
 }
 
+int keep_pace(CheckedFile* file, int amount, sqlite3_int64 offset) {
+  CheckedVfs::Impl* layer = file->layer;
+  if (!layer->pace || !layer->pace->is_due(offset, amount)) return SQLITE_OK;
+  sqlite3_int64 began_ms = 0, ended_ms = 0;
+  layer->xCurrentTimeInt64(layer, &began_ms);
+  const int code = file->below()->pMethods->xSync(file->below(), SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
+  layer->xCurrentTimeInt64(layer, &ended_ms);
+  layer->pace->synced(std::chrono::milliseconds(ended_ms - began_ms));
+  return code;
+}
+
 int write_file(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
   CheckedFile* self = checked(file);
   auto* under = below(file);
+  if (const int code = keep_pace(self, amount, offset); code != SQLITE_OK) return code;
   look_at_header(self, from, amount, offset);
   // Of a copy that is larger than SQLite's cache the first page comes last. Whatever is made here has room for checksums.
   if (self->headless) self->page_size = static_cast<uint32_t>(amount);
@@ -182,7 +198,7 @@ int open_file(sqlite3_vfs* vfs, const char* path, sqlite3_file* file, int flags,
   *self = {};
   const int code = under(vfs)->xOpen(under(vfs), path, self->below(), flags, out_flags);
   if (code != SQLITE_OK) return code;  // Without methods it is not closed.
-  const auto* layer = static_cast<CheckedVfs::Impl*>(vfs);
+  auto* layer = self->layer = static_cast<CheckedVfs::Impl*>(vfs);
   self->warmer = (flags & SQLITE_OPEN_WAL) != 0 ? &layer->log_warmer : &layer->file_warmer;
   if ((flags & SQLITE_OPEN_WAL) != 0) {
     self->log = new GatheredLog();
@@ -236,6 +252,8 @@ void CheckedVfs::set_warmers(std::unique_ptr<FileWarmer> of_file, std::unique_pt
   impl_->file_warmer = std::move(of_file);
   impl_->log_warmer = std::move(of_log);
 }
+
+void CheckedVfs::pace_writes() { impl_->pace.emplace(); }
 
 const std::string& CheckedVfs::name() const { return impl_->name; }
 

@@ -417,6 +417,7 @@ Status SqliteDb::checkpoint_alone(const std::string& path, bool* sync_failed) {
   // As where the process has no descriptor left. That says nothing against the database.
   if (!db && db.error().code == Code::kInternal) return fail(Code::kUnavailable, db.error().message);
   if (!db) return std::unexpected(std::move(db).error());
+  (*db)->checked_->pace_writes();
   Status done = (*db)->checkpoint_here();
   *sync_failed = (*db)->sync_failed_;
   return done;
