@@ -262,9 +262,11 @@ void Catalogue::schedule_commit(Duration after) {
   if (commit_timer_ || broken_) return;
   commit_timer_ = env_.clock.schedule(env_.clock.now() + after, [this, before = applied_bytes_] {
     commit_timer_.reset();
-    const bool busy = applied_bytes_ >= before + kBusyCommandBytes && !out_of_space_ && !short_of_room_ &&
-                      env_.clock.now() < uncommitted_since_ + kBusyCommitEvery;
-    if (checkpointing_ || busy) return schedule_commit(kCommitEvery);
+    const Instant now = env_.clock.now();
+    const bool busy = applied_bytes_ >= before + kBusyCommandBytes && now < uncommitted_since_ + kBusyCommitEvery;
+    const bool waits = (busy || commit_pace_.rests(now)) && !out_of_space_ && !short_of_room_;
+    if (checkpointing_ || waits) return schedule_commit(kCommitEvery);
+    commit_pace_.committed(now);
     (void)commit();  // Its failures are kept in broken_ and out_of_space_.
   });
 }

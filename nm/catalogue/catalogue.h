@@ -3,8 +3,8 @@
 // refusal leaves everything as it was. A user's repeated request gets its first
 // answer.
 //
-// Commands are applied in one open SQLite transaction that is committed every
-// 200 ms or 5,000 commands, with the applied index in it. After a crash the Raft
+// Commands are applied in one open SQLite transaction that is committed after
+// 200 ms to 3 s, or 5,000 commands, with the applied index in it. After a crash the Raft
 // log is applied again from there; what is applied already is skipped by index. A
 // commit that meets a full disk loses nothing: the commands since the last one stand in
 // memory (and in the Raft log), are applied again, and the commit is tried until
@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/commit_pace.h"
 #include "common/env/age_clock.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
@@ -689,6 +690,7 @@ class Catalogue {
   bool checkpointing_ = false;
   Semaphore one_checkpoint_{env_.executor, 1};
   uint64_t commits_ = 0;
+  CommitPace commit_pace_;
   Notifier committed_{env_.executor};
   // Applied, not committed yet: index and command.
   std::deque<std::pair<uint64_t, Bytes>> uncommitted_;

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "common/base/calm_write_ahead.h"
+#include "common/base/commit_pace.h"
 #include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
@@ -260,6 +261,7 @@ Status StoreCore::sync_index_here() {
 
 Task<void> StoreCore::keep_index() {
   Instant shorten_at{};
+  CommitPace pace;
   while (!failure_) {
     // While it is full nobody may feed it, and what was refused may have left nothing to do again.
     while (!index_->dirty() && !index_full_) {
@@ -270,8 +272,10 @@ Task<void> StoreCore::keep_index() {
     for (size_t before = index_->uncommitted();; before = index_->uncommitted()) {
       auto sleep = sleep_for(env_, kCommitEvery);
       co_await sleep;
-      if (index_->uncommitted() < before + kUncommittedBusy || env_.clock.now() >= latest) break;
+      const bool rests = pace.rests(env_.clock.now()) && !index_full_ && room_.scarcity().index_step == 0;
+      if ((index_->uncommitted() < before + kUncommittedBusy && !rests) || env_.clock.now() >= latest) break;
     }
+    pace.committed(env_.clock.now());
     const bool may_shorten = index_->uncommitted() < kUncommittedBusy && env_.clock.now() >= shorten_at;
     Status kept = commit_index();
     spare_the_disk();
