@@ -19,7 +19,6 @@ constexpr Duration kWithin = 50ms;
 constexpr Duration kManyWithin = 300ms;
 constexpr int kMany = 100;
 constexpr size_t kManyBytes = 128 << 10;
-constexpr Duration kAgainAfter = 1s;
 constexpr Duration kChunkWithin = 10s;
 
 // Divides a message whose last field has that number into what stands before it, and its bytes.
@@ -120,7 +119,7 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   if (!proposer_->all_know(kLevelOfMoves)) co_return Brought{};
   const std::string target = other->name;
   const std::shared_ptr<Peer> peer = links_->peer(target);
-  if (!peer || env_.clock.now() < not_before_[target]) co_return Brought{};
+  if (!peer || late_[target].rests(env_.clock.now(), /*of_tree=*/false)) co_return Brought{};
   wire::ApplyRequest before, behind;
   before.set_epoch(epoch);
   behind.set_pair(pair->name);
@@ -128,6 +127,7 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   apply.replace(0, apply.size() - parts->second.size(), before.SerializeAsString());
   behind.AppendToString(&apply);
   const bool of_tree = told.items_size() >= kMany || apply.size() >= kManyBytes;
+  if (late_[target].rests(env_.clock.now(), of_tree)) co_return Brought{};
   // Behind the contents of a full line they would be late, and their jobs the last in a long queue.
   Peer* side = of_tree || behind_others ? nullptr : peer->side_for(apply.size());
   const bool many = of_tree || env_.clock.now() < busy_until_[target];
@@ -136,9 +136,10 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   auto answer = co_await asking;
   wire::ApplyReply applied;
   if (!answer || !applied.ParseFromString(answer->message) || applied.outcomes_size() != told.items_size()) {
-    not_before_[target] = env_.clock.now() + kAgainAfter;
+    late_[target].was_late(env_.clock.now(), of_tree);
     co_return Brought{};
   }
+  late_[target].was_in_time(of_tree);
   Brought brought{.items = {}, .log_end = applied.lsn()};
   for (int i = 0; i < told.items_size(); ++i) {
     if (is_taken(applied.outcomes(i))) brought.items.push_back(told.items(i));

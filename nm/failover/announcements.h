@@ -13,6 +13,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/core/late_half.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -58,8 +59,7 @@ class Announcements {
   FailoverDriver* failover_;
   std::map<std::string, Future<Unit>> last_turns_;  // By who announces.
   std::map<std::string, Instant> busy_until_;       // With chunks that were passed to it.
-  std::map<std::string, Instant>
-      not_before_;  // A half that did not answer in time is left to its jobs for a while.
+  std::map<std::string, LateHalf> late_;
 };
 
 }  // namespace understudy

@@ -29,6 +29,8 @@ class PushPace {
   }
 
   Duration trip() const { return trip_; }
+  // A narrow line takes longer for that than for any trip.
+  bool has_much_under_way() const { return bytes_ >= kBytesMax / 16; }
 
   void left(Instant now, uint64_t bytes) {
     left_ = now;

@@ -334,6 +334,7 @@ Task<void> SyncWrites::send(Push* push, SecondHolders::Load load) {
   const Duration took = env_.clock.now() - sent;
   if (push->kind == Push::kSmall) {
     budget_.carried(bytes, took, answer && backlog_);
+    if (answer) small_push_held_at_ = sent + took;
     pace_.ended(sent + took, bytes, answer && answer->other_half ? std::optional(took) : std::nullopt);
   } else if (push->kind == Push::kBig && enclosed) {
     enclosed_.ended(enclosed_bytes, answer.has_value(), took);

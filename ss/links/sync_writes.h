@@ -139,8 +139,8 @@ class SyncWrites {
   void chunk_leaves(FileId file, uint64_t bytes);
 
   size_t waiting() const { return files_.size(); }
-  // More has come than one push takes, and not all of it is held yet.
-  bool has_backlog() const { return backlog_; }
+  // More has come than one push takes, or than a narrow line does at once, and not all of it is held yet.
+  bool has_backlog() const { return backlog_ || pace_.has_much_under_way(); }
   // The quickest lately, of a small push to the other half.
   Duration trip() const { return pace_.trip(); }
 
@@ -208,7 +208,8 @@ class SyncWrites {
   void want(FileId file);
   bool is_deleted(FileId file) const;
   void close_if_settled(FileId file);
-  Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit);
+  // `of_many`: longer, while the pushes before its own arrive.
+  Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit, bool of_many = false);
   void forget_all();
   Pushed take(FileId file);
   std::vector<Pushed> take_small(bool rest);
@@ -257,6 +258,7 @@ class SyncWrites {
   std::map<FileId, std::pair<Version, Instant>> hinted_;  // Up to where, and when that was confirmed.
   LineBudget big_budget_ = LineBudget::among_servers(16 << 20);
   Instant sent_at_ = Instant::min();  // Of any file.
+  Instant small_push_held_at_ = Instant::min();
   Lsn remembered_ = kNoLsn;   // Up to here the store says that all is held twice.
   bool unremembered_ = false;  // There may be more to say,
   bool not_remembered_ = false;  // and it could not be said.
