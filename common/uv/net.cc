@@ -100,6 +100,9 @@ class Stream final : public HandleOwner, public Flushable {
     if (uv_fileno(reinterpret_cast<uv_handle_t*>(&tcp_), &fd) == 0) {
       setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &kProbeSeconds, sizeof kProbeSeconds);
       setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &kProbes, sizeof kProbes);
+      // Else the pause between resends doubles each time, and a line that was gone for 2 s keeps heartbeats back for 3.6.
+      constexpr int kOn = 1;
+      setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &kOn, sizeof kOn);
     }
     sockaddr_storage name{};
     int size = sizeof name;
