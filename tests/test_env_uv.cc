@@ -289,7 +289,7 @@ TEST(UvRuntimeTest, ABadBlockFailsOnlyTheDirectReadThatItIsIn) {
 }
 
 // Of each TCP socket that this process has open.
-Task<void> list_congestion_controls(Env& env, std::vector<std::string>* names) {
+Task<void> list_tcp_option(Env& env, int option, std::vector<std::string>* names) {
   auto listener = env.net.listen("127.0.0.1:0");
   auto accepting = (*listener)->accept();
   auto connecting = env.net.connect((*listener)->local(), 10s);
@@ -299,15 +299,22 @@ Task<void> list_congestion_controls(Env& env, std::vector<std::string>* names) {
     const int number = std::stoi(entry.path().filename());
     char name[17] = "";
     socklen_t size = sizeof name - 1;
-    if (number > 2 && getsockopt(number, IPPROTO_TCP, TCP_CONGESTION, name, &size) == 0) names->push_back(name);
+    if (number > 2 && getsockopt(number, IPPROTO_TCP, option, name, &size) == 0) names->push_back(name);
   }
 }
 
 TEST(UvRuntimeTest, NothingIsPacedWithinTheMachine) {
   UvWorld world;
   std::vector<std::string> names;
-  world.run(list_congestion_controls(world.env(0), &names));
+  world.run(list_tcp_option(world.env(0), TCP_CONGESTION, &names));
   EXPECT_GE(std::ranges::count(names, "reno"), 3) << "the listener, and both ends";
+}
+
+TEST(UvRuntimeTest, SmallMessagesAreResentAtAnEvenPace) {
+  UvWorld world;
+  std::vector<std::string> values;
+  world.run(list_tcp_option(world.env(0), TCP_THIN_LINEAR_TIMEOUTS, &values));
+  EXPECT_GE(std::ranges::count(values, "\1"), 2) << "both ends";
 }
 
 // Nobody reads until the sender has ended.

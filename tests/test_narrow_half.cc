@@ -33,7 +33,22 @@ class NarrowHalf : public SlowLines {
 
 TEST_F(NarrowHalf, ASyncTreeWaitsForItsTurn) { EXPECT_LT(sent_of("sync-alice", 1000, 12'500, 100), 1020u); }
 
-TEST_F(NarrowHalf, SoDoesOneThatComesSlowly) { EXPECT_LT(sent_of("sync-alice", 600, 100, 250), 620u); }
+TEST_F(NarrowHalf, WhoStandsBehindItHearsThatItGetsOn) {
+  for (int n = 0; n < 2000; ++n)
+    world_.host("sync-alice").disk.put(fmt::format("/tree/f{}", n), some_bytes(n, 4096));
+  for (int n = 0; n < 40; ++n)
+    world_.host("sync-bob").disk.put(fmt::format("/tree/f{}", n), some_bytes(n, 4096));
+  world_.run_for(5s);
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 60'000});
+  const CommandRun& first = cluster_.client("sync-alice").begin("PUT -r /tree /first");
+  world_.run_for(4s);
+  EXPECT_GT(end(cluster_.client("sync-bob").begin("PUT -r /tree /second")), 70s) << "more than two timeouts";
+  end(first);
+}
+
+TEST_F(NarrowHalf, ASyncTreeThatComesSlowlyIsNotAnnouncedEarly) {
+  EXPECT_LT(sent_of("sync-alice", 600, 100, 250), 620u);
+}
 
 TEST_F(NarrowHalf, AnAsyncTreeIsSoonLeftToItsJobs) { EXPECT_LT(sent_of("alice", 5000, 1250, 1250), 6250u); }
 

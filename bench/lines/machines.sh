@@ -2,7 +2,8 @@
 # Each machine is a network namespace with a line to one switch (unshare, ip, tc); they share processors and disk.
 # ss1 runs on machine 1, ss1_backup on 2.  NAME_NODE_ON (default 3), CLIENT_ON (default 4): a machine from 1 to 4.
 # MORE_NAME_NODES_ON: machines with a further one.  QUEUE_MS (default 20): what waits longer for its line is lost.
-# BIN: where the programs are.  RATE of a line (default 1gbit).  FAR: machines whose line takes DELAY_MS (default 20) each way.
+# BIN: where the programs are.  RATE of a line (default 1gbit).  FAR: machines whose line takes DELAY_MS (default 20) each way,
+# and loses LOST_PERCENT (default 0) of its packets.  CONGESTION: TCP's congestion control, if not the system's.
 for needed in rsync ip tc; do command -v $needed >/dev/null || { echo "$0 needs $needed" >&2; exit 1; }; done
 [ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --map-root-user --net --mount bash "$0" "$@"
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
@@ -21,7 +22,7 @@ for m in 1 2 3 4; do
   ip netns add m$m
   if [[ " ${FAR:-} " == *" $m "* ]]; then
     [ -x "$folder/long_line" ] || clang++-19 -std=c++23 -O2 -o "$folder/long_line" "$here/long_line.cc"
-    "$folder/long_line" "${DELAY_MS:-20}" port$m end$m &
+    "$folder/long_line" "${DELAY_MS:-20}" "${LOST_PERCENT:-0}" port$m end$m &
     long_lines+=($!)
     until_true 20 ip link set dev end$m netns m$m name line
     ip link set dev port$m up master switch
@@ -29,6 +30,7 @@ for m in 1 2 3 4; do
     ip link add name port$m up master switch type veth peer name line netns m$m
   fi
   on $m sh -c "ip link set lo up && ip link set dev line up && ip address add 10.77.0.$m/24 dev line"
+  [ -z "${CONGESTION:-}" ] || on $m ip route replace 10.77.0.0/24 dev line congctl "$CONGESTION"
   tc qdisc add dev port$m root tbf rate "$rate" burst 256kb latency "${QUEUE_MS:-20}ms"
   on $m tc qdisc add dev line root tbf rate "$rate" burst 256kb latency "${QUEUE_MS:-20}ms"
 done

@@ -1,6 +1,8 @@
 // For LD_PRELOAD: a process has a rotating disk of its own, with one arm. A seek takes 8 ms, and 150 MB pass
 // in a second. A read waits if it is not in the page cache. A sync waits for what was written to its file, in
 // the order of places: over a gap the arm takes as long as for its bytes, or half a seek.
+// With FEW_WRITES set it is an SD card or a small cloud volume: each gap takes a seek, and a sync lets nobody
+// in.
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -11,6 +13,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -104,6 +107,7 @@ ssize_t note_write(int file, off_t from, ssize_t bytes) {
 }
 
 void wait_for_sync(int file) {
+  static const bool few_writes = std::getenv("FEW_WRITES") != nullptr;
   std::unique_lock held(disk().lock);
   const auto written = std::exchange(disk().written[about(file).st_ino], {});
   disk().read_file = 0;
@@ -112,9 +116,10 @@ void wait_for_sync(int file) {
   off_t at = written.empty() ? 0 : written.begin()->first;
   for (const auto& [from, to] : written) {
     if (to <= at) continue;
-    time += std::min(passing(std::max<off_t>(from - at, 0)), kSeek / 2) + passing(to - std::max(from, at));
+    if (from > at) time += few_writes ? kSeek : std::min(passing(from - at), kSeek / 2);
+    time += passing(to - std::max(from, at));
     at = to;
-    if (time >= kTurn) take_arm(std::exchange(time, {}));
+    if (time >= kTurn && !few_writes) take_arm(std::exchange(time, {}));
   }
   take_arm(time);
 }

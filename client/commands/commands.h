@@ -21,9 +21,10 @@ Task<Status> run_delete(Shell* shell, Command command);
 bool is_young(Env& env, const FileInfo& info);
 // A local file as the newest version. One that changes while it is read is read again, up to three times; changed: it did so
 // to the end, and is stored as it was read. One `of_tree` keeps its time, and its mode unless `options` have one.
+// `is_written`: it was named by itself, so as a rule nobody is half way through saving it.
 class SourceTree;
 Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options,
-                                                const SourceTree* of_tree, bool* changed);
+                                                const SourceTree* of_tree, bool* changed, bool is_written = false);
 constexpr std::string_view kStoredAsReadLast = ": changed each time it was read, and is stored as it was read last; put it again when it rests";
 Status changed_meanwhile(const std::string& local);
 // Where a GET is to go. A name that ends in a slash is made, if it is not there.

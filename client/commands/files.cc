@@ -154,12 +154,12 @@ Task<Status> run_put(Shell* shell, Command command) {
   if (local == "-") {
     reply = co_await upload_input(shell, command.value("--spool"), path, options);
   } else if (!is_folder) {
-    reply = co_await put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
+    reply = co_await put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed, /*is_written=*/true);
   }
   if (!reply && reply.error().code == Code::kIsFolder && local != "-") {
     // Into it, as MOVE does.
     CO_ASSIGN_OR_RETURN(path, resolve_path(path, last_name(local)));
-    auto within = put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
+    auto within = put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed, /*is_written=*/true);
     reply = co_await within;
   }
   if (!reply) co_return std::unexpected(std::move(reply).error());
@@ -177,14 +177,13 @@ bool is_young(Env& env, const FileInfo& info) {
 }
 
 Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options,
-                                                const SourceTree* of_tree, bool* changed) {
+                                                const SourceTree* of_tree, bool* changed, bool is_written) {
   auto open = [&] { return of_tree != nullptr ? of_tree->open_file(local) : FileSource::open(shell->env, local); };
   const std::optional<uint32_t> mode = options.attributes.mode;
   for (int left = 2;; --left) {
     CO_ASSIGN_OR_RETURN(auto source, open());
     bool rests = is_young(shell->env, source->info());
-    // A file that is named has been written by then, as a rule. One that is come upon may be half way through being saved.
-    if (rests && of_tree == nullptr && source->size_bytes() <= kWrittenAtOnceBytes) rests = !co_await source->until_writes_show(kTimeStep);
+    if (rests && is_written && source->size_bytes() <= kWrittenAtOnceBytes) rests = !co_await source->until_writes_show(kTimeStep);
     if (rests) {
       auto rest = sleep_for(shell->env, kTimeStep);
       co_await rest;

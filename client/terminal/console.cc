@@ -2,6 +2,7 @@
 
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
@@ -48,9 +49,11 @@ int write_all(int fd, BytesView text) {
   return 0;
 }
 
+// A terminal or a socket may call itself ready with less room than that.
 bool takes_at_once(int fd, size_t bytes) {
+  struct stat about{};
   pollfd stream{.fd = fd, .events = POLLOUT, .revents = 0};
-  return bytes <= PIPE_BUF && poll(&stream, 1, 0) > 0;
+  return bytes <= PIPE_BUF && fstat(fd, &about) == 0 && S_ISFIFO(about.st_mode) && poll(&stream, 1, 0) > 0;
 }
 
 struct Work {

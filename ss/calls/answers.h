@@ -80,6 +80,7 @@ Change change_of(Request& request, wire::ChangeKind kind, const Asker& asker) {
   change.taken_index = asker.taken_index;
   change.sync = request.durability() == wire::DURABILITY_SYNC;
   change.of_many = asker.of_many;
+  change.is_told = asker.is_told;
   if constexpr (requires { request.sent_ms_ago(); }) change.sent_ms_ago = request.sent_ms_ago();
   return change;
 }

@@ -45,7 +45,8 @@ Task<Result<VersionInfo>> ChangeGuard::carried(Asked asked, Task<Result<VersionI
   SyncWrites* writes = state_->sync_writes;
   auto carrying = asked.rescued && writes->is_stuck(asked.file)
                       ? writes->pass(asked.file, std::move(change))
-                      : writes->carry(asked.file, asked.epoch, asked.sync, asked.of_many, std::move(change));
+                      : writes->carry(asked.file, asked.epoch, asked.sync, asked.of_many, std::move(change),
+                                      asked.is_told);
   auto running = state_->changes.run(asked.file, asked.request, std::move(carrying));
   auto done = co_await running;
   // The same request may have been under way for who asked for less: the name node, which brings back what a

@@ -40,6 +40,7 @@ class ChangeGuard {
           sent_ms_ago(change.sent_ms_ago),
           sync(change.sync),
           of_many(change.of_many),
+          is_told(change.is_told),
           rescued(change.rescued),
           deletes(change.kind == wire::CHANGE_DELETE),
           goes_back(change.kind == wire::CHANGE_UNDO || change.kind == wire::CHANGE_REVERT),
@@ -53,6 +54,7 @@ class ChangeGuard {
     uint64_t sent_ms_ago;
     bool sync;
     bool of_many;
+    bool is_told;
     bool rescued;
     bool deletes;
     bool goes_back;  // It reads the past first, and no later change is to pass it meanwhile.

@@ -72,6 +72,7 @@ class ClientCalls : public PeerHandler {
     uint64_t session = 0;  // The log-in.
     int64_t past_from_us = 0;  // PastWindow's.
     bool of_many = false;      // It has more than kFewAtOnce under way.
+    bool is_told = false;      // As in Change.
     bool reads_many = false;   // In one request, which has room for their answers.
     uint32_t kept_bytes = 0;   // As in Change.
   };
@@ -141,6 +142,7 @@ class ClientCalls : public PeerHandler {
   Task<Result<Reply>> stat(wire::StatRequest request, Asker asker);
   // Until destroyed, beside a call that waits for texts to be read. `peer` may be null.
   Task<void> tell_of_reading(Peer* peer);
+  Task<void> tell_of_pushes(Peer* peer);
   Task<Result<Reply>> edit_open(Peer* peer, wire::EditOpenRequest request, Asker asker);
   Task<Result<Reply>> edit_insert(ConnectionId owner, Bytes message);
   Task<Result<Reply>> edit_commit(ConnectionId owner, wire::EditCommitRequest request, Asker asker);

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include "common/crypto/keyed_hash.h"
+#include "common/wire/progress.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/client_calls.h"
 #include "ss/links/announcer.h"
+#include "ss/links/sync_writes.h"
 
 namespace understudy {
 namespace {
@@ -64,10 +66,20 @@ Task<void> ClientCalls::find_kept(const wire::PutFilesRequest* request, int plac
     kept->content = *std::move(bytes);
 }
 
+// Anybody's count, because they go in order over the same line.
+Task<void> ClientCalls::tell_of_pushes(Peer* peer) {
+  while (true) {
+    const Instant before = state_->sync_writes->small_push_held_at();
+    co_await sleep_for(state_->env, Progress::kToldEvery);
+    if (state_->sync_writes->small_push_held_at() != before) peer->notify(wire::PROGRESS, {});
+  }
+}
+
 Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker asker, Bytes body) {
   CO_RETURN_IF_ERROR(check_sizes(request, body.size()));
   std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
   asker.of_many |= done.size() > kFewAtOnce;
+  asker.is_told = asker.peer != nullptr && client(asker.peer).hears_progress;
   std::vector<size_t> offsets{0};
   std::vector<Kept> kept(done.size());
   std::vector<bool> wants_all(done.size());
@@ -107,6 +119,8 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
   co_await state_->store->takes_more();
   batch.begin_rest();
   Bytes().swap(body);
+  TaskGroup telling(state_->env.executor);
+  if (asker.is_told) telling.spawn(tell_of_pushes(asker.peer));
   auto ended = putting.join();
   co_await ended;
   wire::PutFilesReply reply;

@@ -131,7 +131,8 @@ Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
 }
 
-Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, bool of_many, Task<Result<VersionInfo>> change) {
+Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, bool of_many, Task<Result<VersionInfo>> change,
+                                            bool is_told) {
   if ((sync || files_.contains(file)) && deletions_.is_open(file)) {
     auto deleted = deletions_.alone(file);
     co_await deleted;
@@ -169,7 +170,7 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   Version newest = at->second.wanted;
   if (!done && (may_pass(done.error().code) || is_deleted(file))) co_return done;
   // Also a refusal tells of the newest version.
-  auto held = co_await until_held(file, newest, epoch, kPatience, of_many);
+  auto held = co_await until_held(file, newest, epoch, kPatience, is_told);
   if (!held) co_return std::unexpected(held.error());
   // The name node counts on all that the absent half has confirmed, also on a version that went there without its content.
   const bool hinted = sync && done && files_.contains(file) && files_.at(file).hinted && !files_.at(file).lost.contains(done->version);
@@ -187,7 +188,7 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   co_return done;
 }
 
-Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, Duration limit, bool of_many) {
+Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, Duration limit, bool is_told) {
   Instant end = env_.clock.now() + limit;
   while (true) {
     if (fence_->serving() != epoch) {
@@ -196,7 +197,7 @@ Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, D
     auto at = files_.find(file);
     if (at == files_.end() || at->second.held >= std::min(version, at->second.wanted)) co_return Status{};
     // Its client would ask again for each file by itself, and what is held by then would travel once more.
-    if (of_many && !at->second.big && !at->second.has_failed()) end = std::max(end, small_push_held_at_ + limit);
+    if (is_told && !at->second.big && !at->second.has_failed()) end = std::max(end, small_push_held_at_ + limit);
     if (env_.clock.now() >= end) {
       const File& open = at->second;
       const bool queues = !open.has_failed();

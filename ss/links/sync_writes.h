@@ -85,8 +85,9 @@ class SyncWrites {
 
   // Runs `change`, a change of `file` under `epoch`. If it is `sync`, or an earlier version of the file is not held twice
   // yet, it ends once a second holder has the newest one. UNAVAILABLE: outcome unknown. STALE_EPOCH: no second holder can
-  // be had; nothing was appended. `of_many`: single ones go first.
-  Task<Result<VersionInfo>> carry(FileId file, Epoch epoch, bool sync, bool of_many, Task<Result<VersionInfo>> change);
+  // be had; nothing was appended. `of_many`: single ones go first. `is_told`: it waits for as long as small pushes arrive.
+  Task<Result<VersionInfo>> carry(FileId file, Epoch epoch, bool sync, bool of_many, Task<Result<VersionInfo>> change,
+                                  bool is_told = false);
   // A version of it waits for a second holder that cannot be had, or does not take it.
   bool is_stuck(FileId file) const;
   // Runs `rescue` and does not wait for that: the other half can confirm nothing until its versions are rescued. Readers wait.
@@ -141,6 +142,7 @@ class SyncWrites {
   size_t waiting() const { return files_.size(); }
   // More has come than one push takes, or than a narrow line does at once, and not all of it is held yet.
   bool has_backlog() const { return backlog_ || pace_.has_much_under_way(); }
+  Instant small_push_held_at() const { return small_push_held_at_; }
   // The quickest lately, of a small push to the other half.
   Duration trip() const { return pace_.trip(); }
 
@@ -208,8 +210,7 @@ class SyncWrites {
   void want(FileId file);
   bool is_deleted(FileId file) const;
   void close_if_settled(FileId file);
-  // `of_many`: longer, while the pushes before its own arrive.
-  Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit, bool of_many = false);
+  Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit, bool is_told = false);
   void forget_all();
   Pushed take(FileId file);
   std::vector<Pushed> take_small(bool rest);

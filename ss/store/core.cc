@@ -269,14 +269,17 @@ Task<void> StoreCore::keep_index() {
       co_await fed;
     }
     const Instant latest = env_.clock.now() + kBusyCommitEvery;
+    bool busy = index_->uncommitted() >= kUncommittedBusy;
     for (size_t before = index_->uncommitted();; before = index_->uncommitted()) {
       auto sleep = sleep_for(env_, kCommitEvery);
       co_await sleep;
+      const bool is_much = index_->uncommitted() >= before + kUncommittedBusy;
+      busy = busy || is_much;
       const bool rests = pace.rests(env_.clock.now()) && !index_full_ && room_.scarcity().index_step == 0;
-      if ((index_->uncommitted() < before + kUncommittedBusy && !rests) || env_.clock.now() >= latest) break;
+      if ((!is_much && !rests) || env_.clock.now() >= latest) break;
     }
     pace.committed(env_.clock.now());
-    const bool may_shorten = index_->uncommitted() < kUncommittedBusy && env_.clock.now() >= shorten_at;
+    const bool may_shorten = !busy && env_.clock.now() >= shorten_at;
     Status kept = commit_index();
     spare_the_disk();
     if (kept && !index_full_ &&

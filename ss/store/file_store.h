@@ -54,6 +54,7 @@ struct Change {
   Version undo_target;     // The engine fills it in.
   bool sync = false;       // Its writer is promised two machines.
   bool of_many = false;    // Its writer has many more under way, as of a tree.
+  bool is_told = false;    // Its writer hears of each small push that arrives, and so waits on.
   bool weighed = false;    // The second machine is known to have room for it.
   uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
