@@ -68,6 +68,40 @@ Task<void> commit_beside_checkpoint(Env& real, std::string folder) {
   EXPECT_EQ(index.state("n"), "7");
 }
 
+// How much the write-ahead log grows by the commit of what came during a checkpoint.
+Task<void> feed_beside_checkpoint(Env& real, std::string folder, bool other_change, uint64_t* grown_bytes) {
+  HeldWorkers workers(real.executor);
+  Env env{real.clock, real.net, real.disk, real.random, real.executor, workers, real.processes};
+  const auto index = IndexDb::open(env, folder + "/index.db", "store").value();
+  EXPECT_TRUE(index->apply(state(1)) && index->commit());
+  Status checkpointed;
+  TaskGroup tasks(env.executor);
+  tasks.spawn(checkpoint(index.get(), env, &checkpointed));
+  co_await yield_now(env);
+  EXPECT_TRUE(index->apply(state(2)));
+  if (other_change) EXPECT_TRUE(index->raise_dead(Lsn{0}, Lsn{1 << 26}, 77));
+  workers.let_go();
+  co_await tasks.join();
+  const uint64_t before = std::filesystem::file_size(folder + "/index.db-wal");
+  EXPECT_TRUE(checkpointed && index->begin_anew() && index->commit());
+  *grown_bytes = std::filesystem::file_size(folder + "/index.db-wal") - before;
+  EXPECT_EQ(index->state("n"), "2");
+  EXPECT_EQ(index->covered(), state(2).end);
+  EXPECT_EQ(index->dead_bytes(Lsn{0}, Lsn{1 << 26}), other_change ? 77u : 0u);
+}
+
+TEST(IndexCommitsTest, StartTheLogOverAlthoughRecordsCameMeanwhile) {
+  for (const bool other_change : {false, true}) {
+    std::string folder = testing::TempDir() + "index_commits.XXXXXX";
+    ASSERT_NE(mkdtemp(folder.data()), nullptr);
+    UvRuntime runtime;
+    uint64_t grown_bytes = 0;
+    runtime.run(feed_beside_checkpoint(runtime.env(), folder, other_change, &grown_bytes));
+    EXPECT_EQ(grown_bytes > 0, other_change);
+    std::filesystem::remove_all(folder);
+  }
+}
+
 TEST(IndexCommitsTest, WaitForACheckpointToEnd) {
   std::string folder = testing::TempDir() + "index_commits.XXXXXX";
   ASSERT_NE(mkdtemp(folder.data()), nullptr);

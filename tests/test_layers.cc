@@ -73,7 +73,7 @@ const std::vector<std::pair<std::string, std::string>> kOwners = {
 
 // Where the system may be called: the two worlds, programs' mains, and the client's few files that start
 // servers, sit on a terminal or share a local file with a worker.
-const std::string kSystemFiles = "common/uv/.*|common/sqlite/system_vfs\\.cc|tests/.*|bench/.*|(nm|ss|client)/main\\.cc|"
+const std::string kSystemFiles = "common/uv/.*|common/sqlite/(system_vfs|write_back)\\.cc|tests/.*|bench/.*|(nm|ss|client)/main\\.cc|"
                                  "client/(local/(file_text|config_folder|trusted|free_address|cluster_line|local_cluster|one_server|up_options|credentials|machine_setup)|terminal/(line_editor|console|terminal_modes)|files/file_sink)\\.(cc|h)";
 const Names kSystemHeaders = {"unistd.h", "fcntl.h",   "signal.h", "csignal", "poll.h",  "dirent.h", "sys/",      "netinet/",
                               "arpa/",    "netdb.h",   "thread",   "mutex",   "future",  "iostream", "pthread.h", "linux/",

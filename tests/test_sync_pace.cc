@@ -5,9 +5,9 @@
 
 #include <filesystem>
 
+#include "common/base/sync_pace.h"
 #include "common/env/side_by_side.h"
 #include "common/sqlite/sqlite_db.h"
-#include "common/sqlite/sync_pace.h"
 #include "common/uv/uv_runtime.h"
 
 inline int syncs_of_database = 0;
@@ -58,6 +58,12 @@ TEST(SyncPaceTest, NobodyStandsLongBehindADiskOfFewRequests) {
 TEST(SyncPaceTest, NorBehindOneOfFewBytes) { EXPECT_LT(checkpoint_of(25'000, 1, 2ms, 400us).longest, 700ms); }
 TEST(SyncPaceTest, AFastDiskGetsFewSyncs) { EXPECT_LE(checkpoint_of(4000, 5, 0ms, 10us).syncs, 5); }
 TEST(SyncPaceTest, SoDoesOneWhoseEverySyncIsSlow) { EXPECT_LE(checkpoint_of(4000, 5, 5s, 10us).syncs, 7); }
+TEST(SyncPaceTest, LargeWritesCountByTheirBytes) {
+  SyncPace pace;
+  EXPECT_FALSE(pace.is_due(64, 1 << 20));
+  EXPECT_FALSE(pace.is_due(64 + (1 << 20), 1 << 20));
+  EXPECT_TRUE(pace.is_due(64 + (2 << 20), 1 << 20));
+}
 TEST(SyncPaceTest, AFewPagesGetNoneMore) { EXPECT_EQ(checkpoint_of(16, 5, 2ms, 7ms).syncs, 1); }
 
 class PacedCheckpoint : public testing::Test {
@@ -91,6 +97,16 @@ class PacedCheckpoint : public testing::Test {
 TEST_F(PacedCheckpoint, SyncsInBetween) {
   EXPECT_TRUE(checkpoint());
   EXPECT_GE(syncs_of_database, 2);
+}
+
+TEST_F(PacedCheckpoint, SoDoesACopy) {
+  ASSERT_TRUE(
+      db_->execute("WITH RECURSIVE ids(id) AS (SELECT 1000 UNION ALL SELECT id + 1 FROM ids LIMIT 800) "
+                   "INSERT INTO t SELECT id, 2, zeroblob(3000) FROM ids"));
+  db_->pace_writes();
+  ASSERT_TRUE(db_->execute(("VACUUM INTO '" + folder_ + "/copy.db'").c_str()));
+  EXPECT_GE(syncs_of_database, 2);
+  EXPECT_TRUE(SqliteDb::open(folder_ + "/copy.db", {}).value()->execute("SELECT max(filling) FROM t"));
 }
 
 // The kernel tells of it once.

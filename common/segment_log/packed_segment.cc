@@ -187,10 +187,7 @@ Task<Status> PackedWriter::add_damaged(Lsn from, Bytes bytes) {
 Task<Status> PackedWriter::flush() {
   const uint64_t at = offset_;
   offset_ += pending_.size();
-  std::vector<Bytes> pieces;
-  pieces.push_back(std::exchange(pending_, {}));
-  auto write = file_->write(at, std::move(pieces), Sync::kNo);
-  co_return co_await write;
+  return writes_.write(file_.get(), at, std::exchange(pending_, {}));
 }
 
 Task<Status> PackedWriter::finish() {

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/paced_writes.h"
 #include "common/env/task.h"
 #include "common/segment_log/log_format.h"
 
@@ -104,6 +105,7 @@ class PackedWriter {
 
   Env& env_;
   std::shared_ptr<File> file_;
+  PacedWrites writes_{env_};
   PackedHeader header_;
   std::vector<PackedTable::Mark> marks_;
   uint64_t offset_ = kPackedHeaderSize;

@@ -11,7 +11,7 @@
 #include "common/base/coding.h"
 #include "common/env/file_warmer.h"
 #include "common/sqlite/gathered_log.h"
-#include "common/sqlite/sync_pace.h"
+#include "common/base/sync_pace.h"
 
 namespace understudy {
 

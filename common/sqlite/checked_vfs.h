@@ -36,7 +36,7 @@ class CheckedVfs {
   const std::string& name() const;
   // They hear of each read of the database and of its write-ahead log from now on. Either may be null.
   void set_warmers(std::unique_ptr<FileWarmer> of_file, std::unique_ptr<FileWarmer> of_log);
-  // From now on it syncs the database in between (sync_pace.h). For a connection that makes one checkpoint, on a worker.
+  // From now on it syncs the database in between (common/base/sync_pace.h). For a connection on a worker, for one checkpoint or copy.
   void pace_writes();
   // Before the first table is made.
   static void reserve_room(sqlite3* database);

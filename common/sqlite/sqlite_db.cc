@@ -11,6 +11,7 @@
 #include "common/env/file_warmer.h"
 #include "common/sqlite/checked_vfs.h"
 #include "common/sqlite/system_vfs.h"
+#include "common/sqlite/write_back.h"
 
 namespace understudy {
 namespace {
@@ -412,12 +413,18 @@ void SqliteDb::limit_write_ahead(uint64_t bytes) {
   if (bytes != write_ahead_limit_ && execute(fmt::format("PRAGMA journal_size_limit={}", bytes).c_str())) write_ahead_limit_ = bytes;
 }
 
+void SqliteDb::pace_writes() { checked_->pace_writes(); }
+
 Status SqliteDb::checkpoint_alone(const std::string& path, bool* sync_failed) {
   auto db = SqliteDb::open(path, {.beside_owner = true});
   // As where the process has no descriptor left. That says nothing against the database.
   if (!db && db.error().code == Code::kInternal) return fail(Code::kUnavailable, db.error().message);
   if (!db) return std::unexpected(std::move(db).error());
-  (*db)->checked_->pace_writes();
+  if (Status written = write_back_in_steps(path + "-wal"); !written) {
+    *sync_failed = true;
+    return written;
+  }
+  (*db)->pace_writes();
   Status done = (*db)->checkpoint_here();
   *sync_failed = (*db)->sync_failed_;
   return done;

@@ -142,6 +142,10 @@ class SqliteDb {
   // The same, blocking, outside a transaction. The write-ahead log starts over
   // afterwards, so a short one behind checkpoint() keeps that log from growing.
   Status checkpoint_here();
+  // Whether the database's file has all that is committed, durably. A transaction that begins then starts the write-ahead log over.
+  bool file_has_all() const { return file_has_all_; }
+  // From now on it syncs a database as it writes it, also a copy. For a connection on a worker.
+  void pace_writes();
   // In place of kWriteAheadMax.
   void limit_write_ahead(uint64_t bytes);
 

@@ -26,6 +26,7 @@ Task<Status> copy_aside(Env& env, SqliteDb* db, std::string path, const char* th
   // Another one sees all that is committed now, and holds up nobody.
   auto done = env.workers.run([result, from = db->path(), to = std::move(path), then, held] {
     auto own = SqliteDb::open(from, {.beside_owner = true});
+    if (own) (*own)->pace_writes();
     *result = own ? copy_out(**own, to, "", then) : std::unexpected(own.error());
   });
   co_await done;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/env/env_util.h"
+#include "common/env/paced_writes.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
@@ -189,6 +190,7 @@ Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft:
   CO_ASSIGN_OR_RETURN(auto file, env.disk.open(path, OpenMode::kCreate));
   wire::FetchCatalogueRequest request;
   wire::FetchCatalogueReply reply;
+  PacedWrites writes(env);
   do {
     CO_ASSIGN_OR_RETURN(Reply piece,
                         co_await fetch_piece(env, links, from, request, options.outlasts_breaks));
@@ -199,9 +201,7 @@ Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft:
     const uint64_t size = piece.body.size();
     if (size == 0 || request.offset() + size > reply.size())
       co_return fail(Code::kUnavailable, "a copy of the catalogue was cut short");
-    std::vector<Bytes> pieces;
-    pieces.push_back(std::move(piece.body));
-    CO_RETURN_IF_ERROR(co_await file->write(request.offset(), std::move(pieces), Sync::kNo));
+    CO_RETURN_IF_ERROR(co_await writes.write(file.get(), request.offset(), std::move(piece.body)));
     request.set_copy(reply.copy());
     request.set_offset(request.offset() + size);
   } while (request.offset() < reply.size());

@@ -156,7 +156,11 @@ Status IndexDb::restore_summary() {
   return restore_staged();
 }
 
-Status IndexDb::begin_if_needed() { return db_->in_transaction() ? Status() : db_->begin(); }
+Status IndexDb::begin_if_needed(bool by_record) {
+  const bool is_open = db_->in_transaction();
+  has_other_changes_ = !by_record || (is_open && has_other_changes_);
+  return is_open ? Status() : db_->begin();
+}
 
 Status IndexDb::apply(const IndexRecord& record) {
   uncommitted_.push_back(record);
@@ -173,7 +177,7 @@ Status IndexDb::apply_rows(const IndexRecord& record) {
     explicit Changing(bool& f) : flag(f) { flag = true; }
     ~Changing() { flag = false; }
   } changing(changing_);
-  RETURN_IF_ERROR(begin_if_needed());
+  RETURN_IF_ERROR(begin_if_needed(/*by_record=*/true));
   covered_ = record.end;
   if (auto* version = std::get_if<VersionRow>(&record.row)) return apply_version(*version);
   if (auto* chunk = std::get_if<ChunkRow>(&record.row)) return apply_chunk(*chunk);
@@ -368,7 +372,7 @@ Status IndexDb::put_state(std::string_view key, BytesView value) {
 Status IndexDb::commit() {
   if (!dirty()) return {};
   if (checkpoints_under_way_ > 0 && uncommitted_.size() < kWaitForCheckpointMax) return {};
-  RETURN_IF_ERROR(begin_if_needed());
+  RETURN_IF_ERROR(begin_if_needed(/*by_record=*/true));
   auto saved = save_summary();
   auto committed = saved ? db_->commit() : saved;
   if (committed) {
@@ -391,6 +395,14 @@ Status IndexDb::reapply() {
   RETURN_IF_ERROR(restore_summary());
   for (const auto& record : uncommitted_) RETURN_IF_ERROR(apply_rows(record));
   covered_ = covered;
+  return {};
+}
+
+Status IndexDb::begin_anew() {
+  if (!db_->in_transaction() || has_other_changes_ || checkpoints_under_way_ > 0 || !db_->file_has_all()) return {};
+  auto staged = staged_;  // The table does not say since when.
+  RETURN_IF_ERROR(reapply());
+  staged_ = std::move(staged);
   return {};
 }
 

@@ -98,6 +98,9 @@ class IndexDb {
   // be fed and committed meanwhile.
   Task<Status> checkpoint(Env& env);
   Status checkpoint_here();
+  // Behind a checkpoint(): what was fed meanwhile moves into a new transaction, so that its commit starts the write-ahead log over.
+  // That takes no wait for the disk. It does nothing if a commit has come since the checkpoint began, or rows were changed otherwise.
+  Status begin_anew();
   void limit_write_ahead(uint64_t bytes) { db_->limit_write_ahead(bytes); }
   uint64_t records_since_checkpoint() const { return records_since_checkpoint_; }
 
@@ -276,7 +279,8 @@ class IndexDb {
   static bool is_found_by_name(uint32_t kind);
 
   Status load(const StoreId& store_id);
-  Status begin_if_needed();
+  // `by_record`: what follows can be done again from uncommitted_.
+  Status begin_if_needed(bool by_record = false);
   Status apply_rows(const IndexRecord& record);
   Status apply_version(const VersionRow& row);
   Status apply_chunk(const ChunkRow& row);
@@ -333,6 +337,7 @@ class IndexDb {
   std::map<uint64_t, ArrivingFiles> arriving_;           // By move.
   std::optional<PurgedAside> purged_aside_;  // Read when needed.
   std::vector<IndexRecord> uncommitted_;
+  bool has_other_changes_ = false;  // The transaction, beside those.
   uint64_t records_since_checkpoint_ = 0;
   uint32_t checkpoints_under_way_ = 0;
   uint64_t lookups_ = 0;

@@ -320,13 +320,15 @@ Task<Status> StoreCore::sync_index() {
 }
 
 // In a worker, and what came meanwhile once more: then little is left to do here, behind which the
-// write-ahead log starts over. While the disk is slow it grows instead: nobody is to stand behind a sync.
+// write-ahead log starts over. While the disk is slow it grows instead, up to its limit: nobody is to stand
+// behind a sync.
 Task<Status> StoreCore::checkpoint_index() {
   CO_RETURN_IF_ERROR(co_await sync_index());
   CO_RETURN_IF_ERROR(commit_index());
   const Instant began = env_.clock.now();
   CO_RETURN_IF_ERROR(co_await sync_index());
   const bool slow = env_.clock.now() - began > kQuickSync;
+  if (slow && write_ahead_bytes() > kWriteAheadMax) CO_RETURN_IF_ERROR(index_->begin_anew());
   CO_RETURN_IF_ERROR(commit_index());
   if (index_->dirty() || (slow && write_ahead_bytes() <= kWriteAheadMax)) co_return Status{};
   co_return index_->checkpoint_here();

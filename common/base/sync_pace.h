@@ -1,12 +1,12 @@
-// When a checkpoint syncs what it has written so far. Its pages lie all over the file, and one sync at the
-// end would hand the disk thousands of requests at once. On a disk that does a hundred a second, the log's
-// next sync would stand behind them for so long that the server counts as failed. Pure; only checked_vfs.cc
-// uses it.
+// When a long piece of work syncs what it has written so far. One sync at the end of a checkpoint or of a
+// copy would hand the disk thousands of requests at once. On a disk that does a hundred a second, the log's
+// next sync would stand behind them for so long that the server counts as failed. Pure.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <utility>
 
 #include "common/base/types.h"
 
@@ -16,9 +16,11 @@ class SyncPace {
  public:
   // Before a write, which is counted. True: sync first, and tell synced().
   bool is_due(int64_t offset, int64_t bytes) {
-    const bool is_another = offset != end_ || offset % kRequestBytes == 0;
+    const int64_t steps = (offset + bytes - 1) / kRequestBytes - offset / kRequestBytes;
+    last_ = steps + (offset != end_ || offset % kRequestBytes == 0 ? 1 : 0);
     end_ = offset + bytes;
-    return is_another && ++requests_ > requests_max_;
+    const int64_t before = std::exchange(requests_, requests_ + last_);
+    return last_ > 0 && before >= requests_max_;
   }
 
   void synced(Duration took) {
@@ -27,7 +29,7 @@ class SyncPace {
     // Where every sync is slow, whatever it writes, many would only add up.
     const Duration allowed = std::max(kSyncTime, 3 * quickest_);
     requests_max_ = std::clamp(requests_max_ * allowed / took, kRequestsMin, 4 * requests_max_);
-    requests_ = 1;
+    requests_ = last_;
   }
 
  private:
@@ -36,6 +38,7 @@ class SyncPace {
   static constexpr Duration kSyncTime = std::chrono::milliseconds(200);
 
   int64_t end_ = -1;
+  int64_t last_ = 0;  // Of the write that is to come.
   int64_t requests_ = 0;
   int64_t requests_max_ = kRequestsMin;
   Duration quickest_ = Duration::max();
