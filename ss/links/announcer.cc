@@ -17,7 +17,7 @@ namespace {
 // A version that a second holder is to confirm is announced so much later, or with the confirmation.
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 // A tree would travel twice, on a line that is full of it.
-constexpr Duration kBacklogHeldWait = std::chrono::seconds(15);
+constexpr Duration kBacklogHeldWait = std::chrono::seconds(5);
 // So would everything on a long line, unless it has two trips.
 constexpr Duration kFarHeldWaitMax = std::chrono::seconds(1);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
