@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # bench/few_writes.sh OTHER: what an SD card feels, by turns with the programs in the folder OTHER. One JSON line for each:
-#   overwrites, longest-gap: 64 clients write CHANGED (12,000) of FILES (400,000) anew, on modelled disks that do 125 writes a
+#   overwrites, longest-gap: 64 clients write CHANGED (30,000) of FILES (400,000) anew, on modelled disks that do 125 writes a
 #     second, in order (bench/seeks/rotating_disk.cc); the time of that, and the longest in which none was acknowledged.
 #   lines: what the whole machine writes for a line of a log, when three come in a second. Nothing else should run.
 set -euo pipefail
@@ -16,7 +16,7 @@ trap 'stop_all; rm -rf "$folder"' EXIT
 "${CXX:-clang++-19}" -std=c++23 -O2 -shared -fPIC "$here/seeks/rotating_disk.cc" -o "$folder/model.so"
 
 on_heap() { measure --size 200 --heap /heap --clients 64 "$@"; }
-overwrite() { on_heap --filled "$files" --files-once "${CHANGED:-12000}" overwrite-once >"$folder/overwritten" || echo "warning: $whose had errors" >&2; }
+overwrite() { on_heap --filled "$files" --files-once "${CHANGED:-30000}" overwrite-once >"$folder/overwritten" || echo "warning: $whose had errors" >&2; }
 written_bytes() { sync -f "$cluster" && echo $(($(awk '$1 == "pgpgout" { print $2 }' /proc/vmstat) << 10)); }
 lines() { for ((n = 0; n < $1; n++)); do echo "APPEND /log line $n" && sleep 0.333; done | understudy -q; }
 
