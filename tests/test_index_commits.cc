@@ -78,15 +78,24 @@ Task<void> feed_beside_checkpoint(Env& real, std::string folder, bool other_chan
   TaskGroup tasks(env.executor);
   tasks.spawn(checkpoint(index.get(), env, &checkpointed));
   co_await yield_now(env);
-  EXPECT_TRUE(index->apply(state(2)));
+  VersionRow undo{.lsn = Lsn{1001},
+                  .end = Lsn{1002},
+                  .file = FileId{7},
+                  .version = {Epoch{1}, 2},
+                  .kind = wire::CHANGE_UNDO};
+  undo.target = {Epoch{1}, 1};
+  EXPECT_TRUE(index->apply({undo.end, undo}) && index->apply(state(3)));
+  const auto digests = index->digests();
   if (other_change) EXPECT_TRUE(index->raise_dead(Lsn{0}, Lsn{1 << 26}, 77));
   workers.let_go();
   co_await tasks.join();
   const uint64_t before = std::filesystem::file_size(folder + "/index.db-wal");
   EXPECT_TRUE(checkpointed && index->begin_anew() && index->commit());
   *grown_bytes = std::filesystem::file_size(folder + "/index.db-wal") - before;
-  EXPECT_EQ(index->state("n"), "2");
-  EXPECT_EQ(index->covered(), state(2).end);
+  EXPECT_EQ(index->state("n"), "3");
+  EXPECT_TRUE(index->version(undo.file, undo.version).value());
+  EXPECT_EQ(index->digests(), digests);
+  EXPECT_EQ(index->covered(), state(3).end);
   EXPECT_EQ(index->dead_bytes(Lsn{0}, Lsn{1 << 26}), other_change ? 77u : 0u);
 }
 

@@ -156,9 +156,9 @@ Status IndexDb::restore_summary() {
   return restore_staged();
 }
 
-Status IndexDb::begin_if_needed(bool by_record) {
+Status IndexDb::begin_if_needed() {
   const bool is_open = db_->in_transaction();
-  has_other_changes_ = !by_record || (is_open && has_other_changes_);
+  has_other_changes_ = !changing_ || (is_open && has_other_changes_);
   return is_open ? Status() : db_->begin();
 }
 
@@ -177,7 +177,7 @@ Status IndexDb::apply_rows(const IndexRecord& record) {
     explicit Changing(bool& f) : flag(f) { flag = true; }
     ~Changing() { flag = false; }
   } changing(changing_);
-  RETURN_IF_ERROR(begin_if_needed(/*by_record=*/true));
+  RETURN_IF_ERROR(begin_if_needed());
   covered_ = record.end;
   if (auto* version = std::get_if<VersionRow>(&record.row)) return apply_version(*version);
   if (auto* chunk = std::get_if<ChunkRow>(&record.row)) return apply_chunk(*chunk);
@@ -372,7 +372,7 @@ Status IndexDb::put_state(std::string_view key, BytesView value) {
 Status IndexDb::commit() {
   if (!dirty()) return {};
   if (checkpoints_under_way_ > 0 && uncommitted_.size() < kWaitForCheckpointMax) return {};
-  RETURN_IF_ERROR(begin_if_needed(/*by_record=*/true));
+  RETURN_IF_ERROR(begin_if_needed());
   auto saved = save_summary();
   auto committed = saved ? db_->commit() : saved;
   if (committed) {

@@ -100,6 +100,7 @@ class IndexDb {
   Status checkpoint_here();
   // Behind a checkpoint(): what was fed meanwhile moves into a new transaction, so that its commit starts the write-ahead log over.
   // That takes no wait for the disk. It does nothing if a commit has come since the checkpoint began, or rows were changed otherwise.
+  // After a failure rows are missing: commit no more.
   Status begin_anew();
   void limit_write_ahead(uint64_t bytes) { db_->limit_write_ahead(bytes); }
   uint64_t records_since_checkpoint() const { return records_since_checkpoint_; }
@@ -279,8 +280,7 @@ class IndexDb {
   static bool is_found_by_name(uint32_t kind);
 
   Status load(const StoreId& store_id);
-  // `by_record`: what follows can be done again from uncommitted_.
-  Status begin_if_needed(bool by_record = false);
+  Status begin_if_needed();
   Status apply_rows(const IndexRecord& record);
   Status apply_version(const VersionRow& row);
   Status apply_chunk(const ChunkRow& row);

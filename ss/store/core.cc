@@ -328,7 +328,10 @@ Task<Status> StoreCore::checkpoint_index() {
   const Instant began = env_.clock.now();
   CO_RETURN_IF_ERROR(co_await sync_index());
   const bool slow = env_.clock.now() - began > kQuickSync;
-  if (slow && write_ahead_bytes() > kWriteAheadMax) CO_RETURN_IF_ERROR(index_->begin_anew());
+  if (slow && write_ahead_bytes() > kWriteAheadMax) {
+    // The next commit would say that the index covers the rows that it took along.
+    if (const Status begun = index_->begin_anew(); !begun) broken(begun.error());
+  }
   CO_RETURN_IF_ERROR(commit_index());
   if (index_->dirty() || (slow && write_ahead_bytes() <= kWriteAheadMax)) co_return Status{};
   co_return index_->checkpoint_here();
