@@ -13,4 +13,5 @@ for ((round = 0; round < ${ROUNDS:-10}; round++)); do
   until_true 60 in_sync ss1 ss1_backup
   until_true 60 pair_is ss1 acting_primary ss1
 done
-echo "{\"op\":\"outage\",\"gone_ms\":${GONE_MS:-2000},\"rounds\":${ROUNDS:-10},\"failed\":$(understudy EVENTS | grep -c ' failed: ss1 ' || true)}"
+events=$(understudy EVENTS)
+echo "{\"op\":\"outage\",\"gone_ms\":${GONE_MS:-2000},\"rounds\":${ROUNDS:-10},\"failed\":$(grep -c ' failed: ss1 ' <<<"$events" || true)}"

@@ -25,6 +25,7 @@ class NarrowHalf : public SlowLines {
     world_.run_for(30s);
     EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(),
                                    cluster_.digest("ss1_backup")->partitions()));
+    EXPECT_GE(sent_, static_cast<uint64_t>(files));
     return sent_;
   }
 

@@ -23,9 +23,8 @@ extern "C" int fdatasync(int file) {  // NOLINT(readability-inconsistent-declara
   errno = EIO;
   return -1;
 }
-extern "C" int fsync(int file) {
-  return fdatasync(file);
-}  // NOLINT(readability-inconsistent-declaration-parameter-name)
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
+extern "C" int fsync(int file) { return fdatasync(file); }
 
 namespace understudy {
 namespace {
