@@ -193,7 +193,7 @@ Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Statu
   if (*ended) *ended = check_free(runtime->env(), options.listen);
   if (*ended) *ended = open_server_log(flags);
   if (!*ended) co_return;
-  auto opened = open_audit_file(flags);
+  auto opened = open_audit_file(flags, &env.workers);
   if (!opened) *ended = std::unexpected(opened.error());
   if (!*ended) co_return;
   audit_file = *std::move(opened);

@@ -81,7 +81,7 @@ Task<void> run_server(UvRuntime* runtime, const Arguments* arguments, Status* en
   if (*ended) *ended = check_free(runtime->env(), options.listen);
   if (*ended) *ended = open_server_log(arguments->flags);
   if (!*ended) co_return;
-  auto opened = open_audit_file(arguments->flags);
+  auto opened = open_audit_file(arguments->flags, &env.workers);
   if (!opened) *ended = std::unexpected(opened.error());
   if (!*ended) co_return;
   audit_file = *std::move(opened);

@@ -20,6 +20,7 @@ constexpr uint64_t kAheadWriteMax = 2 << 20;
 constexpr size_t kAheadWritesMax = 2;
 constexpr uint64_t kAheadSizeMax = 8 << 20;
 constexpr uint64_t kDirectBodies = 4;
+constexpr uint64_t kBulkBytesMin = 64 << 10;
 // Smaller bodies are copied into one buffer with their headers.
 constexpr size_t kCopyMax = 16 << 10;
 // Zeros are written only where the disk has so many times as much left: they are not to be what fills it.
@@ -89,18 +90,23 @@ Future<Status> LogWriter::durable(Lsn position) {
   return promise.future();
 }
 
-Task<void> LogWriter::room(uint64_t bytes) {
-  while (buffered_bytes() > bytes && !failure_) {
+Task<void> LogWriter::room_for(uint64_t bytes) {
+  const bool is_bulk = bytes >= kBulkBytesMin;
+  // One passes behind each batch: small records alone may keep a slow disk at the limit.
+  while (buffered_bytes() > (is_bulk && bulk_came_ ? bulk_limit_.bytes() : BulkLimit::kBytesMax) && !failure_) {
     auto progress = progress_.wait();
     co_await progress;
   }
+  bulk_came_ = bulk_came_ || is_bulk;
 }
 
 Task<void> LogWriter::run() {
+  Instant busy_since = env_.clock.now();  // For the next batch, which may be written ahead before it is taken.
   while (true) {
     while ((pending_.empty() && ahead_.empty()) || held_) {
       auto work = work_.wait();
       co_await work;
+      busy_since = env_.clock.now();
     }
     if (const Duration wait = gather_for(); wait > Duration{}) {
       auto gathered = sleep_for(env_, wait);
@@ -120,7 +126,9 @@ Task<void> LogWriter::run() {
     auto written = co_await write_batch();
     gathering_->synced(env_.clock.now() - began);
     if (written && !failure_) {
+      const Lsn before = durable_;
       commit_batch();
+      bulk_limit_.synced(number(durable_) - number(before), env_.clock.now() - busy_since);
       written = std::exchange(ahead_status_, {});
     }
     if (!failure_ && !written && written.error().code != Code::kNoSpace) give_up(written.error());
@@ -129,6 +137,8 @@ Task<void> LogWriter::run() {
     } else if (!written) {
       refuse_all(written.error());
     }
+    busy_since = env_.clock.now();
+    bulk_came_ = false;
     progress_.notify_all();
   }
 }

@@ -24,6 +24,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "common/segment_log/bulk_limit.h"
 #include "common/segment_log/segment_files.h"
 
 namespace understudy {
@@ -69,8 +70,8 @@ class LogWriter {
   Lsn end() const { return end_; }  // Where the next append goes, about.
   Lsn durable_end() const { return durable_; }
   uint64_t buffered_bytes() const { return number(end_) - number(durable_); }
-  // Waits while more than `bytes` wait for the disk.
-  Task<void> room(uint64_t bytes);
+  // Before so many bytes are appended: waits while much waits for the disk (bulk_limit.h). A few go ahead of many.
+  Task<void> room_for(uint64_t bytes);
 
   // Nothing is appended to the last segment any more: the next append begins another one.
   void close_segment() { closed_ = files_->last(); }
@@ -160,6 +161,8 @@ class LogWriter {
   Promise<Unit> failed_;
   bool held_ = false;
   std::unique_ptr<Gathering> gathering_;
+  BulkLimit bulk_limit_;
+  bool bulk_came_ = false;  // Since the last batch ended.
   Notifier work_;      // Something to write, or the hold ended.
   Notifier progress_;  // A batch ended.
   TaskGroup tasks_;

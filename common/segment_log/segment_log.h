@@ -83,8 +83,8 @@ class SegmentLog {
   Future<Status> durable(Lsn position) { return writer_.durable(position); }
   // Everything appended so far.
   Future<Status> flush() { return writer_.durable(writer_.end()); }
-  // Waits while more than `bytes` of appends wait for the disk: bounds memory.
-  Task<void> room(uint64_t bytes) { return writer_.room(bytes); }
+  // Before so many bytes are appended. It bounds memory, and the wait of small records.
+  Task<void> room_for(uint64_t bytes) { return writer_.room_for(bytes); }
 
   // For every second or so: appends to a file that has lost its name succeed, and are gone with the process.
   Status look_for_gone() { return files_->look_for_gone(); }

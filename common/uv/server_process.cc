@@ -16,6 +16,7 @@
 #include "common/env/env_util.h"
 #include "common/uv/service.h"
 #include "common/uv/torn_line.h"
+#include "common/uv/written_back_lines.h"
 
 namespace understudy {
 namespace {
@@ -116,9 +117,11 @@ Status open_server_log(const ServerFlags& flags) {
   return log_open(options);
 }
 
-Result<std::unique_ptr<LineSink>> open_audit_file(const ServerFlags& flags) {
+Result<std::unique_ptr<LineSink>> open_audit_file(const ServerFlags& flags, Workers* outliving) {
   if (flags.audit == "off") return nullptr;
-  return open_rotated_file(flags.data + "/audit", flags.audit_bytes_max, flags.audit_files_max, ends_within_line);
+  const std::string path = flags.data + "/audit";
+  ASSIGN_OR_RETURN(auto lines, open_rotated_file(path, flags.audit_bytes_max, flags.audit_files_max, ends_within_line));
+  return written_back(std::move(lines), path, outliving);
 }
 
 Status write_note(const std::string& folder, const std::string& name, const std::string& line) {

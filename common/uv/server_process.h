@@ -60,7 +60,7 @@ DescriptorShares share_descriptors();
 // Logs into DIR/log.
 Status open_server_log(const ServerFlags& flags);
 // DIR/audit, for an Audit; none if it is off.
-Result<std::unique_ptr<LineSink>> open_audit_file(const ServerFlags& flags);
+Result<std::unique_ptr<LineSink>> open_audit_file(const ServerFlags& flags, Workers* outliving);
 
 // Small informative files, not part of any state: DIR/pid, DIR/address.
 Status write_note(const std::string& folder, const std::string& name, const std::string& line);

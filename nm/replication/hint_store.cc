@@ -11,7 +11,6 @@ namespace understudy {
 namespace {
 
 constexpr uint64_t kRoomBytes = 8 << 20;
-constexpr uint64_t kBufferedMax = 16 << 20;
 // The disk's last bytes are for the name node's log.
 constexpr uint64_t kReserveBytes = 32 << 20;
 // Hints that nobody was promised leave a tenth of the disk, within these bounds: others may share it.
@@ -83,7 +82,7 @@ uint64_t HintStore::room_bytes(bool sync) const {
   return space->free_bytes - std::min(space->free_bytes, left);
 }
 
-Task<void> HintStore::room(bool sync) { return log(sync).room(kBufferedMax); }
+Task<void> HintStore::room_for(bool sync, uint64_t bytes) { return log(sync).room_for(bytes); }
 
 Task<Result<wire::HintRecord>> HintStore::version(bool sync, Lsn lsn) {
   CO_ASSIGN_OR_RETURN(LogRecord record, co_await log(sync).read(lsn, kSizeHint));

@@ -29,7 +29,7 @@ class HintStore final : public HintReader {
   Lsn append_version(bool sync, wire::HintRecord record, Bytes inline_content);
   Task<Status> durable(bool sync);
   uint64_t refusals(bool sync) const { return refusals_[sync]; }
-  Task<void> room(bool sync);
+  Task<void> room_for(bool sync, uint64_t bytes);
   // NO_SPACE: the disk is too full for promised hints.
   Status has_room(bool others_give_way);
   // So many more bytes of that kind the disk can take, without harm to anything else.

@@ -241,7 +241,7 @@ Task<Result<std::vector<uint32_t>>> HintWriter::missing(ChunkRefs list, uint32_t
 // The budget knows nothing of others who store at the same time, nor of what frames a chunk.
 Task<Status> HintWriter::room_on_disk(uint64_t bytes) {
   auto fits = [&] { return bytes <= store_->room_bytes(sync_); };
-  co_await store_->room(sync_);
+  co_await store_->room_for(sync_, bytes);
   if (fits()) co_return Status{};
   // What is being written may count twice.
   CO_RETURN_IF_ERROR(co_await store_->durable(sync_));

@@ -116,7 +116,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
   }
   co_await finding.join();
   co_await state_->announcer->keeps_up();
-  co_await state_->store->takes_more();
+  co_await state_->store->takes_more(body.size());
   batch.begin_rest();
   Bytes().swap(body);
   TaskGroup telling(state_->env.executor);

@@ -66,8 +66,6 @@ class StoreCore {
  public:
   // The state that says past_lost.
   static constexpr std::string_view kPastLost = "past_lost";
-  // Staging and replication wait while so much waits for the disk.
-  static constexpr uint64_t kBufferedMax = 16 << 20;
 
   StoreCore(Env& env, FileStoreOptions options);
   StoreCore(const StoreCore&) = delete;

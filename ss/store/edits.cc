@@ -84,7 +84,7 @@ Task<Result<VersionInfo>> Changes::edit(Change change, Edit edit, bool damage_is
     if (damage_is_known) whole = co_await contents_.mend_known_damage(before);
     auto building = edited_content(before, &edit, &change.edit_record);
     Result<Content> content = co_await building;
-    co_await core_.log().room(StoreCore::kBufferedMax);
+    co_await core_.log().room_for(0);
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     if (!unchanged) continue;
     CO_RETURN_IF_ERROR(whole);

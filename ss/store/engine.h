@@ -142,7 +142,7 @@ class StoreEngine final : public FileStore {
   StoredVersionRef recent(Lsn place) override { return core_.cache().find(place); }
   Future<Unit> durable_changed() override { return core_.durable_changed(); }
   Future<Status> flush() override { return core_.log().flush(); }
-  Task<void> takes_more() override { return core_.log().room(StoreCore::kBufferedMax); }
+  Task<void> takes_more(uint64_t bytes) override { return core_.log().room_for(bytes); }
 
   void set_retention(Retention retention) override {
     core_.room().set_retention(retention);

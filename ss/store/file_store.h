@@ -313,7 +313,7 @@ class FileStore {
   // Set when all that was appended so far is durable, or refused.
   virtual Future<Status> flush() = 0;
   // Until little waits in memory to be written: for who is about to add much.
-  virtual Task<void> takes_more() = 0;
+  virtual Task<void> takes_more(uint64_t bytes) = 0;
 
   // ---- The name node's calls; messages as the wire has them.
   virtual Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) = 0;

@@ -152,7 +152,7 @@ Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::N
   const ChunkRefInfo info = hashed[0].ref();
   if (wanted && info.hash != *wanted) co_return fail(Code::kNotFound, "that is another chunk; send it whole");
   co_await contents_.verify_stored(file, info);
-  co_await core_.log().room(StoreCore::kBufferedMax);
+  co_await core_.log().room_for(info.size);
   co_await core_.room().settled();
   CO_RETURN_IF_ERROR(core_.has_room());
   if (is_new) {

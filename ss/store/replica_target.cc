@@ -97,7 +97,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
   auto hashed = co_await contents_.hash_chunks(std::move(content), /*whole=*/true);
   if (hashed[0].hash != hash)
     co_return fail(Code::kCorrupt, name_of(file) + ": a chunk arrived that has another hash");
-  co_await core_.log().room(StoreCore::kBufferedMax);
+  co_await core_.log().room_for(hashed[0].bytes.size());
   co_await core_.room().settled();
   CO_RETURN_IF_ERROR(has_room_for(file));
   core_.pins().forget_idle(env_.clock.now());
@@ -286,7 +286,7 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
     // Asked before anything waits: a full disk takes positions back, and gives them out again. (ALREADY may
     // mean that it was appended a moment ago.)
     done.push_back(core_.log().flush());
-    co_await core_.log().room(StoreCore::kBufferedMax);
+    co_await core_.log().room_for(0);
   }
   if (Status durable = co_await all_of(std::move(done)); !durable) {
     for (FileId file : big) did_not_fit(file);

@@ -59,6 +59,12 @@ Status SimDisk::called(DiskCall call) {
   return fail(code, "injected disk error");
 }
 
+Duration SimDisk::take_turn(uint64_t written_bytes) {
+  if (write_rate_ == 0) return {};
+  free_at_ = std::max(free_at_, world().now()) + std::chrono::microseconds(written_bytes * 1'000'000 / write_rate_);
+  return free_at_ - world().now();
+}
+
 void SimDisk::set_latency(DiskLatency write, DiskLatency sync, DiskLatency read) {
   write_latency_ = write;
   sync_latency_ = sync;

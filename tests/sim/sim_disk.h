@@ -95,6 +95,8 @@ class SimDisk {
   FileSystem file_system() const { return file_system_; }
   bool is_stick() const { return file_system_ != FileSystem::kUnix; }
   void set_latency(DiskLatency write, DiskLatency sync, DiskLatency read);
+  // Writes take turns, at so many bytes a second. 0: their size takes no time.
+  void set_write_rate(uint64_t bytes_per_second) { write_rate_ = bytes_per_second; }
   // Turns one bit of what is stored, in the cache and durably. False: no such byte.
   bool flip_bit(const std::string& path, uint64_t byte, unsigned bit = 0);
   // The blocks in which [from, to) lies can neither be read nor written any more, until the file is gone. False: no such bytes.
@@ -148,6 +150,7 @@ class SimDisk {
   bool lock(const std::string& path, SimProcess* process);
   void unlock(const std::string& path);
   DiskSpace space() const;
+  Duration take_turn(uint64_t written_bytes);  // Until it ends.
   Duration write_latency() { return random_.between(write_latency_.min, write_latency_.max); }
   Duration sync_latency() { return random_.between(sync_latency_.min, sync_latency_.max); }
   Duration read_latency() { return random_.between(read_latency_.min, read_latency_.max); }
@@ -195,6 +198,8 @@ class SimDisk {
   FileSystem file_system_ = FileSystem::kUnix;
   bool quota_shows_ = true;
   std::optional<uint64_t> total_;  // As it says itself; empty: a large one.
+  uint64_t write_rate_ = 0;
+  Instant free_at_{};
   DiskLatency write_latency_{std::chrono::microseconds(5), std::chrono::microseconds(30)};
   DiskLatency sync_latency_{std::chrono::microseconds(50), std::chrono::microseconds(400)};
   DiskLatency read_latency_{std::chrono::microseconds(5), std::chrono::microseconds(100)};

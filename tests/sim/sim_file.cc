@@ -145,7 +145,8 @@ class SimFile final : public LocalFile, public DirectIo {
   static void write_part(SimProcess& process, InodeRef inode, std::string path, Writing writing) {
     SimDisk& disk = process.host().disk;
     SimWorld& world = disk.world();
-    world.events().add(world.now() + disk.write_latency(), EventKind::kDisk, process.pid(),
+    const Duration latency = disk.write_latency() + disk.take_turn(part_size(writing));
+    world.events().add(world.now() + latency, EventKind::kDisk, process.pid(),
                        [writing = std::move(writing), path = std::move(path), inode = std::move(inode), &process, &disk] {
       if (!process.alive() || disk.crash_point()) return;
       const uint64_t size = part_size(writing);
