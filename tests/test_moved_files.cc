@@ -87,6 +87,40 @@ TEST_F(MovedFilesTest, ASmallFileIsLetGoOfByFewStatements) {
   EXPECT_EQ(target_.get(1000), "NOT_FOUND");
 }
 
+TEST_F(MovedFilesTest, SmallFilesAreLetGoOfByFewSyncs) {
+  for (uint64_t file = 1; file <= 1000; ++file) target_.put(file, "content");
+  world_.run_for(std::chrono::seconds(10));
+  const sim::DiskLatency slow{std::chrono::milliseconds(20), std::chrono::milliseconds(20)};
+  target_.disk().set_latency({}, slow, {});
+  const uint64_t before = target_.disk().calls(sim::DiskCall::kSync);
+  bool ended = false;
+  target_.spawn(let_go(&ended));
+  ASSERT_TRUE(world_.run_until([&] { return ended; }, std::chrono::minutes(1)));
+  EXPECT_LT(target_.disk().calls(sim::DiskCall::kSync) - before, 8U);
+  EXPECT_EQ(target_.get(1000), "NOT_FOUND");
+}
+
+TEST_F(MovedFilesTest, CompactionWaitsWhileFilesLeave) {
+  target_.options.segment_size = 1 << 20;
+  target_.options.compress = false;
+  ASSERT_TRUE(target_.rebuild());
+  const uint64_t staying = uint64_t{1} << kPartitionShift;
+  for (uint64_t file = 1; file <= 300; ++file) {
+    target_.put(file, Bytes(12'000, 'a'));
+    target_.put(staying + file, Bytes(3'000, 'b'));
+  }
+  const auto is_packed = [&] {
+    return !target_.process().env().disk.info("/data/segments/" + segment_name(Lsn{}));
+  };
+  bool ended = false;
+  target_.spawn(let_go(&ended));
+  world_.run_for(std::chrono::seconds(50));
+  ASSERT_TRUE(ended);
+  EXPECT_FALSE(is_packed());
+  world_.run_for(std::chrono::seconds(20));
+  EXPECT_TRUE(is_packed());
+}
+
 TEST_F(MovedFilesTest, ALongPastIsLetGoOfInShortTurns) {
   for (int n = 0; n < 20'000; ++n) target_.put(1, "content");
   uint64_t before = sim::instructions_run(), all = 0, longest = 0;

@@ -154,6 +154,17 @@ TEST(Compaction, HalfDeadIsWorthIt) {
   EXPECT_EQ(choose_compaction(disk_of({segment(0, 64, 40), segment(1, 64, 50)})), (SegmentRun{Lsn{1 << 26}, Lsn{2 << 26}}));
 }
 
+TEST(Compaction, WhileFilesLeaveOnlyWhatIsNearlyDeadIsWorthIt) {
+  const auto while_leaving = [](CompactionFacts facts) {
+    facts.files_leave = true;
+    return choose_compaction(facts).has_value();
+  };
+  EXPECT_FALSE(while_leaving(disk_of({segment(0, 64, 59)})));
+  EXPECT_FALSE(while_leaving(disk_of({segment(0, 4, 2), segment(1, 4, 2)})));
+  EXPECT_TRUE(while_leaving(disk_of({segment(0, 64, 60)})));
+  EXPECT_TRUE(while_leaving(disk_of({segment(0, 40, 30)}, 20 << 20)));
+}
+
 TEST(Compaction, ANearlyFullDiskTakesWhatFits) {
   EXPECT_EQ(choose_compaction(disk_of({segment(0, 64, 10)}, 60 << 20)), std::nullopt);
   EXPECT_EQ(choose_compaction(disk_of({segment(0, 40, 30), segment(1, 64, 10)}, 20 << 20)), (SegmentRun{Lsn{0}, Lsn{1 << 26}}));

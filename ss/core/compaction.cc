@@ -14,6 +14,7 @@ constexpr uint64_t kWorthwhile = 64 << 10;
 // All of a run is read before any of it is given back. In whole segments.
 constexpr uint64_t kRunMax = 4;
 constexpr uint64_t kShareWhenFull = 32;
+constexpr uint64_t kShareWhileLeaving = 16;
 
 // Whether a neighbour that keeps so much is worth its copy, only to be one file with the others. Else it would be copied
 // again for each segment that dies beside it.
@@ -34,7 +35,8 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   std::optional<size_t> best;
   for (size_t i = 0; i < segments.size(); ++i) {
     const SegmentFacts& segment = segments[i];
-    const bool much = scarce ? segment.dead_at_most() >= segment.bytes / share : segment.bytes - segment.live() >= segment.bytes / 2;
+    const uint64_t live_max = facts.files_leave ? segment.bytes / kShareWhileLeaving : segment.bytes - segment.bytes / 2;
+    const bool much = scarce ? segment.dead_at_most() >= segment.bytes / share : segment.live() <= live_max;
     const uint64_t dead = std::min(segment.bytes + segment.saved_bytes, segment.dead_bytes);
     if (!much || dead < std::min(kWorthwhile, facts.segment_size / 4) || segment.live_at_most() > room) continue;
     // The most given back for what is copied.
@@ -43,6 +45,7 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
     };
     if (!best || better(segment, segments[*best])) best = i;
   }
+  if (!best && facts.files_leave) return std::nullopt;
   if (!best) {
     // Neighbours that are small together: one file less.
     for (size_t i = 0; i + 1 < segments.size(); ++i) {

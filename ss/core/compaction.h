@@ -1,6 +1,6 @@
 // Which closed segments of a log are worth packing next. Pure.
 //
-// A segment is packed when at least half of it is dead; sooner where the disk runs full.
+// A segment is packed when at least half of it is dead; sooner where the disk runs full, later while files leave.
 // Small neighbours are packed into one with it, so that what is left of a long log is
 // not a heap of little files; but none that is far larger than the others together.
 #pragma once
@@ -35,6 +35,7 @@ struct CompactionFacts {
   uint64_t free_bytes = 0;             // Of the disk.
   uint64_t total_bytes = 0;
   bool full = false;  // Content is refused, or soon will be.
+  bool files_leave = false;  // For other pairs: what is live now may be dead in a moment.
 };
 
 struct SegmentRun {

@@ -136,6 +136,7 @@ Task<Status> Compactor::compact_one() {
     if (const uint64_t held = core_.reserve().held_bytes()) facts.free_bytes += held / 4 * 3 + kPackingLeavesFree;
     facts.full = is_full(space.free_bytes);
     facts.total_bytes = space.total_bytes;
+    facts.files_leave = core_.are_files_leaving();
     auto run = choose_compaction(facts);
     if (!run) {
       CO_ASSIGN_OR_RETURN(run, co_await next_compressible(&core_, facts));

@@ -93,6 +93,10 @@ class StoreCore {
   const OpeningDamage& damage_at_start() const { return damage_at_start_; }
   int64_t wall_us() const { return env_.clock.wall().time_since_epoch().count(); }
 
+  // Files went with their partition. It is likely that more partitions follow.
+  void files_left() { leaving_until_ = env_.clock.now() + std::chrono::minutes(1); }
+  bool are_files_leaving() const { return env_.clock.now() < leaving_until_; }
+
   // ---- Failing
   // Nothing is acknowledged any more, and the process is to end.
   void broken(Error error);
@@ -217,6 +221,7 @@ class StoreCore {
   std::multiset<FileId> beside_;
   std::multiset<FileId> trimming_;    // Their TRIM records are on the way,
   std::set<ChunkPins::Key> freeing_;  // with these chunks.
+  Instant leaving_until_{};
   bool in_step_ = false;
   Lsn announced_{};
   Notifier durable_changed_;

@@ -15,7 +15,9 @@ namespace {
 
 // Which switch of each partition was followed: pairs of partition and version.
 constexpr std::string_view kLetGo = "let_go";
-constexpr size_t kMovedAtOnce = 64;  // Files, with their records on the way together.
+constexpr size_t kFilesInTurn = 64;
+// On the way together, so that one sync of a slow disk takes many. They go through the index in one turn.
+constexpr size_t kVersionsAtOnce = 512;
 constexpr size_t kVersionsInTrim = 256;
 
 std::map<uint32_t, uint64_t> read_followed(BytesView bytes) {
@@ -107,11 +109,11 @@ Task<Status> MovedFiles::let_go(wire::PartitionOrders orders) {
 }
 
 Task<Status> MovedFiles::drop_copies(uint64_t move, std::vector<FileId> files) {
-  std::vector<Future<Status>> under_way;
+  Dropping under_way;
   for (FileId file : files) {
     if (core_.index().arriving(file) == move) CO_RETURN_IF_ERROR(co_await drop_file(file, &under_way));
   }
-  co_return co_await all_of(std::move(under_way));
+  co_return co_await all_of(std::move(under_way.records));
 }
 
 Status MovedFiles::check_no_old_copy(FileId file) {
@@ -133,29 +135,31 @@ Task<Result<std::set<FileId>>> MovedFiles::own_after_all(std::vector<FileId> fil
 
 // All files of these partitions that came with that move; 0: that were the pair's.
 Task<Status> MovedFiles::drop_files(std::vector<uint32_t> partitions, uint64_t arriving) {
-  std::vector<Future<Status>> under_way;
+  Dropping under_way;
   for (FileId after = kNoFile; !partitions.empty();) {
     CO_ASSIGN_OR_RETURN(auto files,
-                        core_.index().files_of_partition(partitions.back(), arriving, after, kMovedAtOnce));
+                        core_.index().files_of_partition(partitions.back(), arriving, after, kFilesInTurn));
     CO_ASSIGN_OR_RETURN(const auto staying, co_await own_after_all(files));
     for (FileId file : files) {
       after = file;
       if (!staying.contains(file)) CO_RETURN_IF_ERROR(co_await drop_file(file, &under_way));
     }
-    if (files.size() < kMovedAtOnce) {
+    if (!files.empty()) core_.files_left();
+    if (files.size() < kFilesInTurn) {
       partitions.pop_back();
       after = kNoFile;
     }
-    if (under_way.size() >= kMovedAtOnce) CO_RETURN_IF_ERROR(co_await all_of(std::exchange(under_way, {})));
+    if (under_way.versions >= kVersionsAtOnce)
+      CO_RETURN_IF_ERROR(co_await all_of(std::exchange(under_way, {}).records));
     auto turn = yield_now(env_);
     co_await turn;
   }
-  co_return co_await all_of(std::move(under_way));
+  co_return co_await all_of(std::move(under_way.records));
 }
 
 // Its oldest versions first: until the last record it is still found. Chunks that no version names go by
 // themselves.
-Task<Status> MovedFiles::drop_file(FileId file, std::vector<Future<Status>>* under_way) {
+Task<Status> MovedFiles::drop_file(FileId file, Dropping* under_way) {
   while (true) {
     // A batch from before the move may come late.
     while ((core_.is_open(file) || core_.is_trimming(file)) && !core_.failure()) {
@@ -178,7 +182,8 @@ Task<Status> MovedFiles::drop_file(FileId file, std::vector<Future<Status>>* und
       auto* name = record.add_names();
       name->set_object_id(number(file));
       name->set_lsn(number(object->name_lsn));
-      under_way->push_back(core_.append_trim(std::move(record)));
+      under_way->records.push_back(core_.append_trim(std::move(record)));
+      under_way->versions += std::max<size_t>(versions.size(), 1);
       co_return Status{};
     }
     // Records that become durable together go through the index in one turn.

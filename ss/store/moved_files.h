@@ -27,12 +27,18 @@ class MovedFiles {
   Task<Result<wire::ApplyReply>> arrive(uint64_t move, Task<Result<wire::ApplyReply>> applying);
 
  private:
+  // Records on their way to the disk.
+  struct Dropping {
+    std::vector<Future<Status>> records;
+    size_t versions = 0;
+  };
+
   bool is_over(uint64_t move) const;
   Task<Status> end_arrivals(wire::PartitionOrders orders);
   Task<Status> let_go(wire::PartitionOrders orders);
   Task<Result<std::set<FileId>>> own_after_all(std::vector<FileId> files);
   Task<Status> drop_files(std::vector<uint32_t> partitions, uint64_t arriving);
-  Task<Status> drop_file(FileId file, std::vector<Future<Status>>* under_way);
+  Task<Status> drop_file(FileId file, Dropping* under_way);
 
   StoreCore& core_;
   Env& env_;
