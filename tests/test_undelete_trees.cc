@@ -43,6 +43,45 @@ TEST_F(UndeleteTree, WhatWasDeletedElsewhereIsNotListed) {
   EXPECT_THAT(does("UNDELETE -r /t0"), HasSubstr("/t0: 2500 files,"));
 }
 
+TEST_F(UndeleteTree, NorIsItWhereMoreThanAPageWasDeleted) {
+  for (int n = 0; n < 150; ++n) file("/many/" + std::to_string(n), "content");
+  world_.run_for(5s);
+  for (const char* line : {"DELETE /t/a", "DELETE /t/b", "PUT -r /many /t0", "SYNC --delete /in /t0",
+                           "DELETE /t/sub/c", "DELETE /t2/a", "DELETEFOLDER -r /t", "WAIT"})
+    does(line);
+  for (const uint32_t limit : {1, 2, 3, 4}) {
+    wire::ListDeletedRequest request;
+    request.set_all(true);
+    request.set_around("/t");
+    request.set_limit(limit);
+    std::string around;
+    uint32_t elsewhere = 0;
+    for (bool more = true; more;) {
+      auto& alice = cluster_.client("alice");
+      const auto reply = alice
+                             .await(alice.session().ask<wire::ListDeletedReply>(wire::LIST_DELETED,
+                                                                                request.SerializeAsString()),
+                                    10s)
+                             .value();
+      ASSERT_TRUE(reply);
+      ASSERT_LE(reply->files().size(), limit);
+      for (const auto& one : reply->files()) {
+        request.set_after_us(one.deleted_us());
+        request.set_after_id(one.object_id());
+        if ((one.path() + "/").starts_with("/t/")) {
+          around += one.path() + " ";
+        } else {
+          ++elsewhere;
+        }
+      }
+      more = reply->more();
+      ASSERT_FALSE(more && reply->files().empty());
+    }
+    EXPECT_EQ(around, "/t /t/sub/c /t/b /t/a ");
+    EXPECT_EQ(elsewhere, 150 / (32 * limit)) << "one for each answer that ends early";
+  }
+}
+
 TEST_F(UndeleteTree, AFolderComesBeforeWhatWasDeletedInIt) {
   for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER -r /t/sub/deep", "DELETEFOLDER -r /t"})
     does(line);

@@ -9,6 +9,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/calls/deleted_page.h"
 #include "nm/calls/deleted_versions.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/trees.h"
@@ -351,9 +352,8 @@ Task<Result<wire::ListDeletedReply>> NamespaceCalls::list_deleted(wire::ListDele
   if (const std::string& top = request.deleting_in(); !top.empty())
     reply.set_deleting(leaving_.has(user, top) || co_await is_deleting_in(env_, catalogue_, top));
   const uint32_t limit = page_size(request.limit());
-  auto few = request.all() && request.after_us() == 0 ? catalogue_->deleted_around(request.around(), limit) : std::nullopt;
-  auto found = few ? *std::move(few) : catalogue_->deleted(request.after_us(), FileId{request.after_id()}, request.all() ? "" : user, limit);
-  for (auto& file : found) {
+  DeletedPage page = co_await deleted_page(env_, catalogue_, request, request.all() ? "" : user, limit);
+  for (auto& file : page.files) {
     auto* deleted = reply.add_files();
     deleted->set_path(std::move(file.path));
     deleted->set_object_id(number(file.id));
@@ -366,7 +366,7 @@ Task<Result<wire::ListDeletedReply>> NamespaceCalls::list_deleted(wire::ListDele
     if (retention_.deleted.count() >= 0)
       deleted->set_until_us(file.deleted_us + catalogue_->jumped_since_us(file.deleted_us) + retention_.deleted.count() * 1000);
   }
-  reply.set_more(found.size() == limit);
+  reply.set_more(page.more);
   co_return reply;
 }
 
