@@ -2,7 +2,7 @@
 // in a second. A read waits if it is not in the page cache. A sync waits for what was written to its file, in
 // the order of places: over a gap the arm takes as long as for its bytes, or half a seek.
 // With FEW_WRITES set it is an SD card or a small cloud volume: each gap takes a seek, and a sync lets nobody
-// in.
+// in. MB_A_SECOND gives it another speed.
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -33,7 +33,11 @@ constexpr std::chrono::seconds kAskedStays(2);
 // A long sync lets others in after so long.
 constexpr Time kTurn(50'000);
 
-Time passing(off_t bytes) { return Time(bytes / 150); }
+Time passing(off_t bytes) {
+  static const char* const told = std::getenv("MB_A_SECOND");
+  static const long rate = told == nullptr ? 150 : std::max(std::strtol(told, nullptr, 10), 1L);
+  return Time(bytes / rate);
+}
 
 using Instant = std::chrono::steady_clock::time_point;
 
