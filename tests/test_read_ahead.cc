@@ -99,6 +99,25 @@ Task<void> big_past_cache(Env& env, ReadAhead* ahead, Log* log) {
 }
 TEST_F(ReadAheadTest, TheFirstReadingOfABigFileIsPastTheCache) { run(big_past_cache); }
 
+constexpr uint64_t kLarge = 2 * ReadAhead::kPastCacheMin;
+
+Task<void> ranges(Env&, ReadAhead* ahead, Log*) {
+  const auto through = [&](uint64_t bytes) { return ahead->reading(kFile, kVersion, kRequest, kRequest + bytes, kLarge).through; };
+  EXPECT_EQ(through(4096), Through::kCache);
+  for (uint64_t asked = 0; asked < kLarge; asked += kRequest) EXPECT_EQ(through(kRequest), Through::kPastCache);
+  EXPECT_EQ(through(kRequest), Through::kCache);
+  co_return;
+}
+TEST_F(ReadAheadTest, RangesOfABigFileComeIntoTheCache) { run(ranges); }
+
+Task<void> others_between(Env& env, ReadAhead* ahead, Log*) {
+  EXPECT_EQ(ahead->reading(kFile, kVersion, 0, kRequest, kLarge).through, Through::kPastCache);
+  co_await sleep_for(env, 1s);
+  for (uint64_t other = 100; other < 1100; ++other) ahead->reading(FileId{other}, kVersion, 0, kRequest, 2 * kRequest);
+  EXPECT_EQ(ahead->reading(kFile, kVersion, 0, kRequest, kLarge).through, Through::kCache);
+}
+TEST_F(ReadAheadTest, SmallerFilesDoNotMakeItForgetABigOne) { run(others_between); }
+
 Task<void> left_alone(Env& env, ReadAhead* ahead, Log* log) {
   constexpr uint64_t kChunks = 8000;
   for (uint64_t at = 0; at < 2000; at += 40) {

@@ -10,18 +10,23 @@ constexpr size_t kStreamsMax = 256;
 constexpr uint64_t kAheadOfRequest = 4;
 // Requests of one reader that has several under way need not come in order.
 constexpr uint64_t kDisorder = 16 << 20;
+// Of a request. Who asks for less is likely to come back to that chunk.
+constexpr uint64_t kStreamedBytesMin = 128 << 10;
 
 }  // namespace
 
 ReadAhead::Advice ReadAhead::reading(FileId file, Version version, uint64_t begin, uint64_t end, uint64_t file_size) {
+  if (begin == 0 && end == file_size) return {.upto = end};
+  const bool is_large = file_size > kPastCacheMin;
+  auto& streams = is_large ? large_streams_ : other_streams_;
   const std::pair key{file, version};
-  auto found = streams_.find(key);
-  const bool known = found != streams_.end();
+  auto found = streams.find(key);
+  const bool known = found != streams.end();
   if (!known) {
-    if (streams_.size() >= kStreamsMax) {
-      streams_.erase(std::ranges::min_element(streams_, {}, [](const auto& entry) { return entry.second.used; }));
+    if (streams.size() >= kStreamsMax) {
+      streams.erase(std::ranges::min_element(streams, {}, [](const auto& entry) { return entry.second.used; }));
     }
-    found = streams_.try_emplace(key).first;
+    found = streams.try_emplace(key).first;
     found->second.times = begin == 0 ? 0 : 1;
   }
   Stream& stream = found->second;
@@ -32,7 +37,9 @@ ReadAhead::Advice ReadAhead::reading(FileId file, Version version, uint64_t begi
   stream.used = env_.clock.now();
   Advice advice;
   advice.upto = in_order ? std::min(file_size, end + std::min(kAheadBytes, kAheadOfRequest * (end - begin))) : end;
-  if (file_size > kPastCacheMin && stream.times <= 1) advice.through = Through::kPastCache;
+  const bool is_first = stream.times <= 1 && stream.asked_bytes < file_size;
+  stream.asked_bytes += end - begin;
+  if (is_large && is_first && end - begin >= kStreamedBytesMin) advice.through = Through::kPastCache;
   return advice;
 }
 

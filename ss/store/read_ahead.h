@@ -3,7 +3,7 @@
 //
 // A file that is read from its beginning for the first time (as far as is remembered) streams past the page cache,
 // if it is larger than kPastCacheMin: most such files are read once, and would push out what others read. Read again,
-// it goes through the cache.
+// it goes through the cache, and so do small ranges of it.
 #pragma once
 
 #include <functional>
@@ -63,6 +63,7 @@ class ReadAhead {
   struct Stream {
     uint64_t next = 0;
     uint32_t times = 0;  // It was read from its beginning.
+    uint64_t asked_bytes = 0;
     Instant used{};
   };
   using Key = std::pair<FileId, ChunkHash>;
@@ -75,7 +76,8 @@ class ReadAhead {
   Env& env_;
   Read read_;
   std::map<Key, std::shared_ptr<Slot>> slots_;
-  std::map<std::pair<FileId, Version>, Stream> streams_;
+  // Apart, so that the many other files do not make it forget a large one.
+  std::map<std::pair<FileId, Version>, Stream> large_streams_, other_streams_;
   uint64_t held_bytes_ = 0;
   Instant next_sweep_{};
   bool forgetting_ = false;

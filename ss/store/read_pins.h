@@ -5,7 +5,9 @@
 #include <map>
 #include <utility>
 
+#include "common/base/chunk_list.h"
 #include "common/base/types.h"
+#include "common/base/version.h"
 #include "common/env/env.h"
 
 namespace understudy {
@@ -14,20 +16,23 @@ class ReadPins {
  public:
   explicit ReadPins(Env& env) : env_(env) {}
 
-  void pin(FileId file, Version version) {
+  // A script can read ranges of very many small files. Those leave half of the pins to downloads.
+  void pin(FileId file, Version version, uint64_t size_bytes) {
     const Instant now = env_.clock.now();
-    if (pins_.size() >= kPinsMax && !pins_.contains({file, version})) {
+    if (pins_.size() >= kSmallPinsMax && now >= sweep_pins_at_) {
       std::erase_if(pins_, [now](const auto& pin) { return pin.second < now; });
-      if (pins_.size() >= kPinsMax) return;
+      sweep_pins_at_ = now + std::chrono::seconds(1);
     }
+    const size_t pins_max = size_bytes > kChunkSizeMax ? 2 * kSmallPinsMax : kSmallPinsMax;
+    if (pins_.size() >= pins_max && !pins_.contains({file, version})) return;
     pins_[{file, version}] = now + kPinned;
   }
   // For a move, in place of those that it fetched of the file before.
   void pin_moving(FileId file, Version first, Version last) {
     const Instant now = env_.clock.now();
-    if (now >= sweep_at_) {
+    if (now >= sweep_moving_at_) {
       std::erase_if(moving_, [now](const auto& one) { return one.second.until < now; });
-      sweep_at_ = now + kPinned;
+      sweep_moving_at_ = now + kPinned;
     }
     moving_[file] = {first, last, now + kPinned};
   }
@@ -65,12 +70,12 @@ class ReadPins {
   }
 
   static constexpr Duration kPinned = std::chrono::minutes(2);
-  static constexpr size_t kPinsMax = 1 << 16;
+  static constexpr size_t kSmallPinsMax = 1 << 16;
 
   Env& env_;
   std::map<std::pair<FileId, Version>, Instant> pins_;
   std::map<FileId, Moving> moving_;
-  Instant sweep_at_{};
+  Instant sweep_pins_at_{}, sweep_moving_at_{};
 };
 
 }  // namespace understudy

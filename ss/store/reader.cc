@@ -30,7 +30,7 @@ Task<Result<StoredVersionRef>> Reader::open(FileId file, Version version, uint64
   CO_ASSIGN_OR_RETURN(VersionRow row, versions_.durable_row(file, version));
   if (row.deleted()) co_return fail(Code::kNotFound, name_of(file) + ": deleted");
   if (row.trimmed) co_return std::unexpected(versions_.content_gone(row));
-  if (offset > 0 || size < row.size_bytes) pins_.pin(file, row.version);
+  if (offset > 0 || size < row.size_bytes) pins_.pin(file, row.version, row.size_bytes);
   if (offset > row.size_bytes) {
     co_return fail(Code::kOutOfRange,
                    fmt::format("{}: {} is behind the end at {}", name_of(file), offset, row.size_bytes));
