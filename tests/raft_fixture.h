@@ -41,6 +41,7 @@ class RaftTest : public testing::Test {
   void BeginWithThirdFetching() {
     Begin(3, SmallSnapshots(0));
     group_.crash(3);
+    group_.pass(milliseconds(2500));  // Then no log is kept for it.
     Submit(1, 15);
     group_.start(3);
     group_.now += milliseconds(100);

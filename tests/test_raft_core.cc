@@ -546,6 +546,7 @@ TEST_F(RaftTest, WhoIsFilledAfterItsRemovalHearsOfIt) {
 TEST_F(RaftTest, ALateSnapshotTakesNothingAway) {
   Begin(3, SmallSnapshots(0));
   group_.crash(3);
+  group_.pass(milliseconds(2500));
   Submit(1, 15);
   group_.start(3);
   group_.now += milliseconds(100);

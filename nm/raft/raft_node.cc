@@ -232,7 +232,7 @@ void RaftNode::step() {
   }
   for (const raft::Entry& entry : effects.apply) apply(entry);
   for (raft::Message& message : effects.messages) {
-    reaches_.heard({options_.id, message.term, applied_index()});
+    reaches_.heard({options_.id, message.term, raft_->stored_commit_index()});
     message.reaches = reaches_.of(raft_->membership());
     forks_.tell(&message);
     if (hooks_.send) hooks_.send(std::move(message));
@@ -248,6 +248,7 @@ void RaftNode::step() {
       give_up({Code::kUnavailable, "outcome unknown: this name node leads no more"});
   }
   removed_ = removed_ || effects.removed;
+  if (effects.rest) tasks_.spawn(rest());
   if (effects.take) tasks_.spawn(take_snapshot(*std::move(effects.take)));
   if (effects.fetch_from != raft::kNobody && hooks_.fetch) hooks_.fetch(effects.fetch_from);
   if (effects.leadership || effects.membership || effects.removed) changed_.notify_all();
@@ -285,6 +286,12 @@ void RaftNode::give_up(const Error& error) {
   }
   for (auto& reading : std::exchange(readings_, {})) reading.promise.try_set(std::unexpected(error));
   work_.notify_all();
+}
+
+Task<void> RaftNode::rest() {
+  co_await yield_now(env_);
+  raft_->rested();
+  step();
 }
 
 Task<void> RaftNode::save(raft::Vote vote) {

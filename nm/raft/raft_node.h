@@ -184,6 +184,7 @@ class RaftNode {
   void give_up(const Error& error);
   void schedule();
   void timer();
+  Task<void> rest();
   Task<void> save(raft::Vote vote);
   Task<void> take_snapshot(raft::TakeSnapshot take);
   void fail_for_good(Error error);

@@ -47,6 +47,7 @@ struct Encoder {
     body->set_fetching(answer.fetching);
     body->set_low(answer.room != raft::Room::kEnough);
     body->set_spent(answer.room == raft::Room::kSpent);
+    body->set_applying(answer.applying);
   }
   void operator()(const raft::SnapshotOffer& offer) const {
     out->mutable_offer()->set_round(offer.round);
@@ -134,7 +135,8 @@ Result<raft::Message> decode_raft(BytesView bytes) {
                                         .fetching = answer.fetching(),
                                         .room = answer.spent() ? raft::Room::kSpent
                                                 : answer.low() ? raft::Room::kLow
-                                                               : raft::Room::kEnough};
+                                                               : raft::Room::kEnough,
+                                        .applying = answer.applying()};
       break;
     }
     case Body::kOffer:

@@ -320,6 +320,14 @@ void RaftGroup::carry(MemberId id) {
     host.copy.reset();
   }
   host.removed = host.removed || effects.removed;
+  host.resting = host.resting || effects.rest;
+  if (host.resting && !slow.contains(id)) end_rest(id);
+}
+
+void RaftGroup::end_rest(MemberId id) {
+  hosts[id].resting = false;
+  at(id).rested();
+  carry(id);
 }
 
 // ---- What may never be ----------------------------------------------------------------------

@@ -48,6 +48,7 @@ struct RaftHost {
   int fetches = 0;
   std::optional<Copy> copy;  // On its way here,
   bool installing = false;   // or being put into the place of the database.
+  bool resting = false;
   bool removed = false;
   std::deque<Read> reads;
   uint64_t reads_answered = 0;
@@ -76,6 +77,7 @@ class RaftGroup {
   void timer(MemberId id);
   void end_save(MemberId id);
   void end_write(MemberId id, size_t writes = 1);
+  void end_rest(MemberId id);
   void end_take(MemberId id, bool ok = true);
   void begin_copy(MemberId id);   // Of the catalogue that it wants to fetch.
   void end_copy(MemberId id);     // The copy is there; or it failed, if it never began.
@@ -109,6 +111,7 @@ class RaftGroup {
   std::map<MemberId, RaftHost> hosts;
   std::vector<Message> network;
   std::set<MemberId> cut_off;  // Nothing that they send, or are sent, arrives.
+  std::set<MemberId> slow;     // Their rests end by end_rest() only.
   uint64_t seed = 1;
   uint64_t submitted = 0;
 

@@ -37,6 +37,10 @@ class Run {
     settings.fetching_bytes = random_.one_of<uint64_t>({0, 1 << 20});
     settings.election = milliseconds(random_.one_of<uint64_t>({60, 150, 400}));
     settings.heartbeat = settings.election / 4;
+    settings.slice_entries = random_.one_of<uint64_t>({1, 8});
+    settings.applying_bytes = random_.one_of<uint64_t>({2'000, 1 << 20});
+    settings.unapplied_bytes = random_.one_of<uint64_t>({20'000, 64 << 20});
+    group_.slow = {random_.from(1, 3), random_.from(1, 9)};
     group_.settings_ = settings;
     group_.seed = seed;
     loss_ = random_.one_of<uint64_t>({0, 1'000, 20'000});
@@ -98,6 +102,7 @@ class Run {
       if (host.saving && random_.chance(disk_)) group_.end_save(id);
       if (!host.writing.empty() && !full_.contains(id) && random_.chance(disk_))
         group_.end_write(id, random_.from(1, host.writing.size()));
+      if (host.resting && random_.chance(disk_)) group_.end_rest(id);
       if (host.taking && random_.chance(disk_ / 10))
         group_.end_take(id, random_.chance(90'000) && !full_.contains(id));
       if (host.fetching_from != kNobody && random_.chance(3'000)) copy(id);

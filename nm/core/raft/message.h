@@ -51,6 +51,7 @@ struct AppendAnswer {
   uint64_t hint_term = 0;
   bool fetching = false;  // A snapshot is being fetched or installed.
   Room room = Room::kEnough;
+  bool applying = false;  // Much of its log is yet to be applied: it could not lead soon.
 };
 
 // Become leader now: an order of the one that leads.

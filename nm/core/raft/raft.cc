@@ -1,12 +1,15 @@
 #include "nm/core/raft/raft.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace understudy::raft {
 namespace {
 
 constexpr uint64_t kMessagesUnderWay = 4;
-constexpr int kSilencesAway = 5;  // A follower that is merely held up makes nothing be refused.
+constexpr int kSilencesAway = 5;           // A follower that is merely held up makes nothing be refused.
+constexpr uint64_t kBytesOfAnEntry = 256;  // In memory, and as work, beside its own.
+constexpr auto kInstallsWithin = std::chrono::minutes(1);  // A member is silent while it starts from a copy.
 constexpr const char* kNotLeader = "this name node is not the leader";
 
 // Entries that follow each other, and memberships that can be read.
@@ -65,8 +68,7 @@ Effects Raft::effects() {
       uint64_t reached = majority(durable_, [](const Peer& peer) { return peer.match; });
       if (reached > commit_ && log_.term_at(reached) == vote_.term) commit_ = reached;
     }
-    while (!installing_ && applied_ < std::min(commit_, durable_))
-      effects.apply.push_back(log_.at(++applied_));
+    if (!installing_) give_to_apply(effects);
     if (state_ == State::kLeader && applied_ >= first_own_) leads_ = true;
     answer_reads(effects);
     for (Message& answer : answers_) effects.messages.push_back(std::move(answer));
@@ -83,6 +85,24 @@ Effects Raft::effects() {
   effects.removed = removed_ && !told_removed_;
   told_removed_ = removed_;
   return effects;
+}
+
+uint64_t Raft::unapplied_bytes(uint64_t upto) const {
+  return log_.bytes_between(applied_, upto) + (upto - applied_) * kBytesOfAnEntry;
+}
+
+void Raft::give_to_apply(Effects& effects) {
+  const uint64_t from = applied_, upto = stored_commit_index();
+  const bool all_at_once = leads_ || log_.membership().size() == 1;
+  while (applied_ < upto) {
+    const bool in_slice = !resting_ && applied_ - from < settings_.slice_entries &&
+                          log_.bytes_between(from, applied_) < settings_.slice_bytes;
+    if (!all_at_once && !in_slice && unapplied_bytes(upto) <= settings_.unapplied_bytes) {
+      effects.rest = !std::exchange(resting_, true);
+      return;
+    }
+    effects.apply.push_back(log_.at(++applied_));
+  }
 }
 
 void Raft::take_snapshot(Effects& effects) {
@@ -110,8 +130,14 @@ uint64_t Raft::keep_from(uint64_t snapshot_index) const {
     --from;
   }
   for (const auto& [id, peer] : peers_) {
-    if (!peer.fetches_behind || peer.answered_at + silence_max() < now_) continue;
-    uint64_t wanted = std::max(*peer.fetches_behind + 1, first);
+    const Duration silent = now_ - peer.answered_at;
+    const bool may_install = peer.fetching && room_ == Room::kEnough && silent <= kInstallsWithin;
+    const bool gets_copy = peer.fetches_behind && (silent <= silence_max() || may_install);
+    const bool catches_up = !peer.probing && peer.match + 1 >= first &&
+                            silent <= kSilencesAway * silence_max() && peer.room == Room::kEnough &&
+                            room_ == Room::kEnough;
+    if (!gets_copy && !catches_up) continue;
+    const uint64_t wanted = std::max((gets_copy ? *peer.fetches_behind : peer.match) + 1, first);
     if (wanted < from && log_.bytes_between(wanted - 1, snapshot_index) <= settings_.fetching_bytes)
       from = wanted;
   }
@@ -147,8 +173,11 @@ void Raft::ask_for_votes(Effects& effects) {
 void Raft::tell_leader(Effects& effects) {
   const uint64_t match = std::min(verified_, durable_);
   if (!answer_due_ && match <= told_match_) return;
-  AppendAnswer answer{
-      .round = heard_round_, .match = match, .fetching = fetching_ || installing_, .room = room_};
+  AppendAnswer answer{.round = heard_round_,
+                      .match = match,
+                      .fetching = fetching_ || installing_,
+                      .room = room_,
+                      .applying = is_applying()};
   if (refused_) {
     answer.refused = true;
     answer.previous_index = refused_->previous_index;
@@ -165,7 +194,7 @@ void Raft::tell_peers(Effects& effects) {
   for (auto& [id, peer] : peers_) tell_peer(id, peer, effects);
   if (transfer_to_ == kNobody || transfer_told_) return;
   auto heir = peers_.find(transfer_to_);
-  if (heir == peers_.end() || heir->second.match < log_.last_index()) return;
+  if (heir == peers_.end() || heir->second.match < log_.last_index() || heir->second.applying) return;
   send(effects, transfer_to_, TimeoutNow{transfer_chosen_});
   transfer_told_ = true;
 }
@@ -372,15 +401,20 @@ void Raft::beat(Instant now) {
   if (transfer_to_ == kNobody && (room_ != Room::kEnough || disk_kept_up_at_ + settings_.election < now)) {
     begin_transfer(heir(), /*chosen=*/false);
   }
+  // It was elected for its log, and nobody is served until it has applied that.
+  if (transfer_to_ == kNobody && !leads_ && is_applying()) {
+    if (const MemberId to = heir(); to != kNobody && !peers_.at(to).applying)
+      begin_transfer(to, /*chosen=*/false);
+  }
   begin_round();
 }
 
 // The voter that can take over soonest; of two, the one with the quicker line and disk.
 MemberId Raft::heir() const {
   MemberId best = kNobody;
-  std::pair<uint64_t, Duration> least{kNever, {}};
+  std::tuple<bool, uint64_t, Duration> least{true, kNever, {}};
   for (const auto& [id, peer] : peers_) {
-    const std::pair wait(log_.last_index() - peer.match, peer.pace.delay());
+    const std::tuple wait(peer.applying, log_.last_index() - peer.match, peer.pace.delay());
     if (!raft::is_voter(log_.membership(), id) || peer.room != Room::kEnough ||
         peer.answered_at + silence_max() < now_ || wait > least)
       continue;
@@ -427,8 +461,8 @@ void Raft::lost(MemberId id, Instant now) {
   now_ = std::max(now_, now);
   if (state_ != State::kFollower || id != leader_) return;
   heard_at_ = now_ - silence_max();
-  // One without room lets the others go first: it would only pass the lead on.
-  const Duration modesty = room_ == Room::kEnough ? Duration{} : settings_.election / 2;
+  // One that is still applying, or has no room, lets the others go first: it would only pass the lead on.
+  const Duration modesty = room_ == Room::kEnough && !is_applying() ? Duration{} : settings_.election / 2;
   election_at_ = std::min(election_at_, now_ + modesty + spread() / 4);
 }
 
@@ -532,6 +566,7 @@ void Raft::on(const Message& message, AppendAnswer& answer) {
   Peer& peer = at->second;
   peer.room = answer.room;
   peer.fetching = answer.fetching;
+  peer.applying = answer.applying;
   if (answer.round > peer.round) {
     peer.round = answer.round;
     const uint64_t first = rounds_.front().number;  // They are numbered without gaps.
@@ -797,6 +832,7 @@ std::string Raft::describe() const {
   add("since", log_.membership_index());
   for (const Writing& writing : writing_) add("writing", writing.last);
   text += saving_ ? " saving" : "";
+  text += resting_ ? " resting" : "";
   text += taking_ ? " taking" : "";
   text += fetching_ ? " fetching" : "";
   text += installing_ ? " installing" : "";

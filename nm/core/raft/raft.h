@@ -18,6 +18,7 @@
 //  - `apply` is carried out in order, before `reads`, `take` and `leadership` of the same effects are looked
 //  at. It is in the
 //    log here, durable. The database need not be durable before a snapshot is taken.
+//  - `rest`: more is to be applied. Call rested() once what has come meanwhile was handled.
 //  - `take`: the database is made durable at `snapshot.index` or behind it, then the descriptor, then the log
 //  may lose what
 //    stands before `keep_from`; then taken(). Applying goes on meanwhile. Everything in one step or in this
@@ -67,11 +68,18 @@ struct Settings {
   // is alone.
   uint64_t trailing_entries = 10'000;
   uint64_t trailing_bytes = 16 << 20;
-  // Kept for a member that fetches a snapshot, so that it finds what follows it.
+  // Kept for a member that is far behind, or fetches a snapshot, so that it finds what follows.
   uint64_t fetching_bytes = 256 << 20;
   // Of one message, and at most four of these are on the way to a member before it answers (pace.h).
   uint64_t message_entries = 1'000;
   uint64_t message_bytes = 4 << 20;
+  // Who does not lead applies so much at once. A slow machine then still stores and answers in time.
+  uint64_t slice_entries = 8;
+  uint64_t slice_bytes = 16 << 10;
+  // With more than this to apply, a member leaves the lead to others.
+  uint64_t applying_bytes = 1 << 20;
+  // Beyond this it applies before it answers, which bounds its memory.
+  uint64_t unapplied_bytes = 64 << 20;
 };
 
 // The term, and who got this member's vote in it. A small file of its own.
@@ -118,6 +126,7 @@ struct Effects {
   std::vector<Write> writes;
   std::vector<Message> messages;
   std::vector<Entry> apply;
+  bool rest = false;
   uint64_t reads = 0;  // All reads up to this ticket are to be answered now; 0: none.
   std::optional<Leadership>
       leadership;  // It changed. A leads in another term is another leadership, also without a pause between.
@@ -154,6 +163,7 @@ class Raft {
   // Leadership goes to a member that has enough, if this one has not.
   void room(Room room) { room_ = room; }
   Room room() const { return room_; }
+  void rested() { resting_ = false; }
   void taken(bool ok);
   [[nodiscard]] bool fetched(const Snapshot& snapshot);
   void fetch_failed();
@@ -187,6 +197,8 @@ class Raft {
   bool leads() const { return leads_; }  // As in Leadership.
   uint64_t last_index() const { return log_.last_index(); }
   uint64_t commit_index() const { return commit_; }
+  // Up to here its disk has what is committed.
+  uint64_t stored_commit_index() const { return std::min(commit_, durable_); }
   // It has applied all that was committed at some time since it was made.
   bool has_caught_up() const { return leads_ || applied_ >= caught_up_at_; }
   uint64_t applied_index() const { return applied_; }
@@ -225,6 +237,7 @@ class Raft {
     std::optional<uint64_t>
         fetches_behind;  // The snapshot that it was offered first, and fetches, has at least this.
     bool fetching = false;
+    bool applying = true;
     Room room = Room::kEnough;
     Pace pace{};
   };
@@ -284,6 +297,11 @@ class Raft {
   Result<Place> change_to(Membership membership);
   uint64_t keep_from(uint64_t snapshot_index) const;
 
+  // What is to be applied until that index, with a share for each entry.
+  uint64_t unapplied_bytes(uint64_t upto) const;
+  bool is_applying() const { return unapplied_bytes(log_.last_index()) > settings_.applying_bytes; }
+
+  void give_to_apply(Effects& effects);
   void take_snapshot(Effects& effects);
   void answer_reads(Effects& effects);
   void ask_for_votes(Effects& effects);
@@ -311,6 +329,7 @@ class Raft {
   uint64_t commit_ = 0;
   uint64_t caught_up_at_ = kNever;
   uint64_t applied_ = 0;
+  bool resting_ = false;
   uint64_t snapshot_index_ = 0;
   std::optional<TakeSnapshot> taking_;
   bool taking_wanted_ = false;               // By snapshot_soon().
