@@ -430,7 +430,8 @@ Task<Status> NameNode::open_log() {
   RaftNodeHooks hooks;
   hooks.apply = [this](uint64_t index, BytesView command) {
     Bytes outcome = catalogue_->apply(index, command);
-    if (raft_ && raft_->raft().leader() != raft::kNobody && raft_->raft().leader() != me_.id) catalogue_->heard_time();
+    // A leader that has stamped nothing yet says nothing of the time: all may have been off for days.
+    if (raft_ && !command.empty() && raft_->raft().is_from_other_leader(index)) catalogue_->heard_time();
     return outcome;
   };
   hooks.make_durable = [this] { return catalogue_->make_durable(); };

@@ -95,6 +95,30 @@ TEST_F(SlowMember, NeedsNoCopyAfterAShortSilence) {
   group_.pass(300ms);
   EXPECT_EQ(Host(3).fetches, 0);
   EXPECT_EQ(Host(3).database, Host(1).database);
+  EXPECT_LT(At(1).last_index() - At(1).log().base_index(), 10U) << "what was kept for it has gone";
+}
+
+TEST_F(SlowMember, IsABetterHeirThanOneThatLacksMuch) {
+  Begin(3);
+  group_.slow = {3};
+  group_.cut_off = {2};
+  ASSERT_TRUE(group_.submit(1, 10'000, 300));
+  group_.pass(300ms);
+  ASSERT_TRUE(At(1).transfer(kNobody, group_.now));
+  apply_all(3);
+  group_.pass(200ms);
+  EXPECT_TRUE(At(3).leads());
+}
+
+TEST_F(SlowMember, TellsWhatThePresentLeaderMadeFromOlderEntries) {
+  import();
+  const uint64_t older = At(3).last_index();
+  EXPECT_TRUE(At(3).is_from_other_leader(older));
+  group_.crash(1);
+  group_.elect(2);
+  EXPECT_FALSE(At(3).is_from_other_leader(older));
+  EXPECT_TRUE(At(3).is_from_other_leader(older + 1));
+  EXPECT_FALSE(At(2).is_from_other_leader(older + 1));
 }
 
 TEST_F(SlowMember, FindsWhatFollowsACopyThatTookLongToInstall) {

@@ -50,6 +50,7 @@ Task<Status> run_name_nodes(Shell* shell, Command command) {
                             .count("behind", behind)
                             .number("silent_ms", node.silent_ms())
                             .truth("disk_low", node.disk_low())
+                            .truth("applying", node.applying())
                             .count("promised_hints", node.promised_hints())
                             .count("term", reply.term())
                             .number("led_ms", node.leader() ? reply.led_ms() : 0));
@@ -58,6 +59,7 @@ Task<Status> run_name_nodes(Shell* shell, Command command) {
     std::string line = fmt::format("{:<5} {:<22} {}", node.name(), node.address(), state_of(node));
     if (node.leader()) line += fmt::format(" since {}, term {}", format_age(reply.led_ms()), reply.term());
     if (behind > 0 && node.log_index() > 0) line += fmt::format(", {} entries behind", behind);
+    if (node.applying()) line += ", its catalogue is catching up";
     if (node.disk_low()) line += ", its disk is nearly full";
     if (node.promised_hints() > 0)
       line +=

@@ -365,6 +365,7 @@ wire::ListNameNodesReply GroupCalls::list(const wire::ListNameNodesRequest&) {
                              ? -1
                              : whole_ms(now - progress.answered_at));
     entry->set_filling(progress.fetching);
+    entry->set_applying(progress.applying);
     entry->set_disk_low(progress.low());
     entry->set_promised_hints(catalogue_->promised_hints(member.id));
   }
@@ -550,7 +551,11 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
     co_await time_disk_of(wanted.id);
   }
   auto handing_over = raft_->transfer(wanted.id, /*chosen=*/true);
-  CO_RETURN_IF_ERROR(co_await handing_over);
+  const Status handed = co_await handing_over;
+  const auto is_applying = [&](const auto& one) { return one.member.id == wanted.id && one.applying; };
+  if (!handed && std::ranges::any_of(raft_->raft().progress(), is_applying))
+    co_return fail(Code::kConflict, name + ": its catalogue is still catching up; try again later");
+  CO_RETURN_IF_ERROR(handed);
   co_return reply;
 }
 

@@ -91,7 +91,7 @@ LeadMover::Heirs LeadMover::heirs() const {
   for (const auto& one : raft_->raft().progress()) {
     const bool answers = one.answered_at + kHeirAnsweredWithin >= env_.clock.now();
     if (one.member.role == raft::Role::kVoter && machines_->contains(one.member.id) && answers && !one.low())
-      heirs.push_back({one.member.id, one.pace});
+      heirs.push_back({one.member.id, one.pace, one.applying});
   }
   return heirs;
 }
@@ -106,7 +106,7 @@ LeadMover::Heirs LeadMover::best_first(Heirs heirs) const {
   }
   for (Heir& heir : heirs) heir.beside_lone_half = with_lone_halves.contains(machines_->at(heir.member));
   std::ranges::sort(heirs, {}, [this](const Heir& one) {
-    return std::tuple(one.beside_lone_half, one.pace.delay(), name_of(one.member));
+    return std::tuple(one.beside_lone_half, one.applying, one.pace.delay(), name_of(one.member));
   });
   return heirs;
 }
@@ -145,7 +145,8 @@ Task<void> LeadMover::pass_to_one_of(Heirs heirs) {
       std::ranges::find_if(heirs, [&](const Heir& one) { return !one.contacts || one.contacts == servers; });
   const raft::MemberId heir = (whole == heirs.end() ? heirs.front() : *whole).member;
   const Heirs still = heirs_elsewhere();
-  if (std::ranges::find(still, heir, &Heir::member) != still.end()) (void)co_await raft_->transfer(heir);
+  const auto chosen = std::ranges::find(still, heir, &Heir::member);
+  if (chosen != still.end() && !chosen->applying) (void)co_await raft_->transfer(heir);
 }
 
 // ---- For a broken line --------------------------------------------------------------------------

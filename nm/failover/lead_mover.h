@@ -43,6 +43,7 @@ class LeadMover {
   struct Heir {
     raft::MemberId member = raft::kNobody;
     raft::Pace pace{};
+    bool applying = false;
     bool beside_lone_half = false;    // It cannot keep hints for that pair.
     std::optional<Names> contacts{};  // Of those whom it was asked about.
   };

@@ -87,8 +87,8 @@ Effects Raft::effects() {
   return effects;
 }
 
-uint64_t Raft::unapplied_bytes(uint64_t upto) const {
-  return log_.bytes_between(applied_, upto) + (upto - applied_) * kBytesOfAnEntry;
+uint64_t Raft::weight_between(uint64_t after, uint64_t last) const {
+  return log_.bytes_between(after, last) + (last - after) * kBytesOfAnEntry;
 }
 
 void Raft::give_to_apply(Effects& effects) {
@@ -97,7 +97,7 @@ void Raft::give_to_apply(Effects& effects) {
   while (applied_ < upto) {
     const bool in_slice = !resting_ && applied_ - from < settings_.slice_entries &&
                           log_.bytes_between(from, applied_) < settings_.slice_bytes;
-    if (!all_at_once && !in_slice && unapplied_bytes(upto) <= settings_.unapplied_bytes) {
+    if (!all_at_once && !in_slice && weight_between(applied_, upto) <= settings_.unapplied_bytes) {
       effects.rest = !std::exchange(resting_, true);
       return;
     }
@@ -114,14 +114,22 @@ void Raft::take_snapshot(Effects& effects) {
   const bool due = entries >= settings_.snapshot_entries ||
                    (room_ != Room::kEnough && since_tried >= settings_.snapshot_entries_low) ||
                    log_.bytes_between(snapshot_index_, applied_) >= settings_.snapshot_bytes;
-  if (!wanted && (entries == 0 || !due)) return;
+  const bool frees = spared_before_ != 0 && needed_from(snapshot_index_) >= spared_before_;
+  if (!wanted && (entries == 0 || !(due || frees))) return;
   if (wanted) snapshot_wanted_.reset();
-  taking_ = {.snapshot = snapshot_at(applied_), .keep_from = wanted ? applied_ + 1 : keep_from(applied_)};
+  const uint64_t trailing = wanted ? applied_ + 1 : trailing_from(applied_);
+  const uint64_t keep_from = wanted ? trailing : std::min(trailing, needed_from(applied_));
+  // A little more is not worth a snapshot of its own.
+  spared_before_ = trailing - keep_from > settings_.trailing_entries ||
+                           log_.bytes_between(keep_from - 1, trailing - 1) > settings_.trailing_bytes
+                       ? trailing
+                       : 0;
+  taking_ = {.snapshot = snapshot_at(applied_), .keep_from = keep_from};
   taking_wanted_ = wanted;
   effects.take = taking_;
 }
 
-uint64_t Raft::keep_from(uint64_t snapshot_index) const {
+uint64_t Raft::trailing_from(uint64_t snapshot_index) const {
   uint64_t from = snapshot_index + 1;
   if (log_.membership().size() <= 1) return from;
   const uint64_t first = log_.base_index() + 1;
@@ -129,6 +137,12 @@ uint64_t Raft::keep_from(uint64_t snapshot_index) const {
          log_.bytes_between(from - 2, snapshot_index) <= settings_.trailing_bytes) {
     --from;
   }
+  return from;
+}
+
+uint64_t Raft::needed_from(uint64_t snapshot_index) const {
+  uint64_t from = snapshot_index + 1;
+  const uint64_t first = log_.base_index() + 1;
   for (const auto& [id, peer] : peers_) {
     const Duration silent = now_ - peer.answered_at;
     const bool may_install = peer.fetching && room_ == Room::kEnough && silent <= kInstallsWithin;
@@ -138,7 +152,7 @@ uint64_t Raft::keep_from(uint64_t snapshot_index) const {
                             room_ == Room::kEnough;
     if (!gets_copy && !catches_up) continue;
     const uint64_t wanted = std::max((gets_copy ? *peer.fetches_behind : peer.match) + 1, first);
-    if (wanted < from && log_.bytes_between(wanted - 1, snapshot_index) <= settings_.fetching_bytes)
+    if (wanted < from && weight_between(wanted - 1, snapshot_index) <= settings_.fetching_bytes)
       from = wanted;
   }
   return from;
@@ -414,7 +428,9 @@ MemberId Raft::heir() const {
   MemberId best = kNobody;
   std::tuple<bool, uint64_t, Duration> least{true, kNever, {}};
   for (const auto& [id, peer] : peers_) {
-    const std::tuple wait(peer.applying, log_.last_index() - peer.match, peer.pace.delay());
+    const bool is_ready = !peer.applying && peer.match >= log_.base_index() &&
+                          weight_between(peer.match, log_.last_index()) <= settings_.applying_bytes / 4;
+    const std::tuple wait(!is_ready, log_.last_index() - peer.match, peer.pace.delay());
     if (!raft::is_voter(log_.membership(), id) || peer.room != Room::kEnough ||
         peer.answered_at + silence_max() < now_ || wait > least)
       continue;
@@ -802,6 +818,7 @@ std::vector<Raft::Progress> Raft::progress() const {
                      .match = known.match,
                      .answered_at = known.answered_at,
                      .fetching = known.fetching,
+                     .applying = known.applying && known.match > 0,
                      .room = known.room,
                      .pace = known.pace});
     }

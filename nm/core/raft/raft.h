@@ -195,6 +195,10 @@ class Raft {
   uint64_t term() const { return vote_.term; }
   MemberId leader() const { return leader_; }
   bool leads() const { return leads_; }  // As in Leadership.
+  // That entry was made by the member that leads now, which is not this one.
+  bool is_from_other_leader(uint64_t index) const {
+    return leader_ != kNobody && leader_ != id_ && log_.term_at(index) == vote_.term;
+  }
   uint64_t last_index() const { return log_.last_index(); }
   uint64_t commit_index() const { return commit_; }
   // Up to here its disk has what is committed.
@@ -213,6 +217,7 @@ class Raft {
     uint64_t match = 0;     // It has everything up to here, durably.
     Instant answered_at{};  // A message sent then was answered.
     bool fetching = false;
+    bool applying = false;  // As in AppendAnswer.
     Room room = Room::kEnough;
     Pace pace{};
     bool low() const { return room != Room::kEnough; }
@@ -295,11 +300,13 @@ class Raft {
   Room room_of_most() const;
   Status may_submit(Need need) const;
   Result<Place> change_to(Membership membership);
-  uint64_t keep_from(uint64_t snapshot_index) const;
+  // The first entry that is kept in front of a snapshot: in any case, and for members that are behind.
+  uint64_t trailing_from(uint64_t snapshot_index) const;
+  uint64_t needed_from(uint64_t snapshot_index) const;
 
-  // What is to be applied until that index, with a share for each entry.
-  uint64_t unapplied_bytes(uint64_t upto) const;
-  bool is_applying() const { return unapplied_bytes(log_.last_index()) > settings_.applying_bytes; }
+  // As Log::bytes_between(), with a share for each entry.
+  uint64_t weight_between(uint64_t after, uint64_t last) const;
+  bool is_applying() const { return weight_between(applied_, log_.last_index()) > settings_.applying_bytes; }
 
   void give_to_apply(Effects& effects);
   void take_snapshot(Effects& effects);
@@ -331,6 +338,7 @@ class Raft {
   uint64_t applied_ = 0;
   bool resting_ = false;
   uint64_t snapshot_index_ = 0;
+  uint64_t spared_before_ = 0;  // The entries before this one are only kept for members that are behind.
   std::optional<TakeSnapshot> taking_;
   bool taking_wanted_ = false;               // By snapshot_soon().
   std::optional<uint64_t> snapshot_wanted_;  // From that index on.
