@@ -28,10 +28,11 @@ Task<DeletedPage> deleted_page(Env& env, Catalogue* outliving, wire::ListDeleted
     for (DeletedFile& file : some) {
       after_us = file.deleted_us;
       after_id = file.id;
-      const bool is_last_sifted = sifted == kPagesSifted && &file == &some.back();
+      const bool ends_page = &file == &some.back();
+      const bool is_last_sifted = sifted == kPagesSifted && ends_page;
       if (is_last_sifted || is_around(file.path, request.around())) page.files.push_back(std::move(file));
       if (page.files.size() == limit || is_last_sifted) {
-        page.more = page.more || &file != &some.back();
+        page.more = page.more || !ends_page;
         co_return page;
       }
     }
