@@ -24,6 +24,7 @@ struct Node {
   std::unique_ptr<RaftNode> raft;
   std::optional<Error> fatal;
   std::optional<Error> refused;
+  std::vector<raft::Message> sent;
 };
 
 RaftNodeOptions small_options() {
@@ -53,7 +54,8 @@ Task<void> run_node(Env& env, Machine* machine, Node* node, RaftNodeOptions opti
       },
       .make_durable = [&env, machine] { return sync_machine(env, machine); },
       .accepts = nullptr,
-      .fatal = [node](Error error) { node->fatal = error; }};
+      .fatal = [node](Error error) { node->fatal = error; },
+      .send = [node](raft::Message message) { node->sent.push_back(std::move(message)); }};
   auto started = co_await RaftNode::start(env, options, hooks);
   if (!started) {
     node->refused = started.error();
@@ -102,6 +104,31 @@ class RaftNodeTest : public testing::Test {
   sim::SimHost& host_ = world_.host("nm");
   sim::SimProcess* process_ = nullptr;
 };
+
+// By its reach the others find out that its folder was set back, so that is as far as it has acknowledged.
+TEST_F(RaftNodeTest, AFollowerTellsAllThatItHasStoredAndThenAppliesIt) {
+  constexpr uint64_t kLast = 100;
+  RaftNodeOptions options = small_options();
+  options.id = 2;
+  options.joins = true;
+  start(options);
+  ASSERT_TRUE(node_.raft);
+  const raft::Membership both{{1, raft::Role::kVoter, "a"}, {2, raft::Role::kVoter, "b"}};
+  raft::Append append{.round = 1, .commit = kLast, .entries = {}};
+  append.entries.push_back({1, 1, raft::EntryKind::kMembership, std::make_shared<const Bytes>(raft::encode(both))});
+  for (uint64_t index = 2; index <= kLast; ++index)
+    append.entries.push_back({index, 1, raft::EntryKind::kCommand, std::make_shared<const Bytes>("command")});
+  node_.raft->received({.from = 1, .to = 2, .term = 1, .body = std::move(append)});
+  const auto has_told = [&] {
+    const auto* answer = node_.sent.empty() ? nullptr : std::get_if<raft::AppendAnswer>(&node_.sent.back().body);
+    return answer != nullptr && answer->match == kLast;
+  };
+  ASSERT_TRUE(world_.run_until(has_told, 100ms));
+  EXPECT_LT(machine_.applied.size(), kLast);
+  ASSERT_EQ(node_.sent.back().reaches.size(), 1u);
+  EXPECT_EQ(node_.sent.back().reaches[0].index, kLast);
+  EXPECT_TRUE(world_.run_until([&] { return machine_.applied.size() == kLast; }, 100ms));
+}
 
 TEST_F(RaftNodeTest, IndexesAreRealAndGoOnAfterAKill) {
   start();

@@ -242,7 +242,7 @@ class Raft {
     std::optional<uint64_t>
         fetches_behind;  // The snapshot that it was offered first, and fetches, has at least this.
     bool fetching = false;
-    bool applying = true;
+    bool applying = true;  // Until it has answered: it may be dead.
     Room room = Room::kEnough;
     Pace pace{};
   };
@@ -300,8 +300,9 @@ class Raft {
   Room room_of_most() const;
   Status may_submit(Need need) const;
   Result<Place> change_to(Membership membership);
-  // The first entry that is kept in front of a snapshot: in any case, and for members that are behind.
+  // The first entry that is kept in front of a snapshot in any case.
   uint64_t trailing_from(uint64_t snapshot_index) const;
+  // The first one that a member which is behind still needs.
   uint64_t needed_from(uint64_t snapshot_index) const;
 
   // As Log::bytes_between(), with a share for each entry.
