@@ -22,6 +22,7 @@ class ToldHolders : public SecondHolders {
   Task<Result<Answer>> hold(Epoch epoch, Load load) override {
     const Trip trip = trips.empty() ? Trip() : trips[std::min<size_t>(calls, trips.size() - 1)];
     ++calls;
+    if (is_full) co_return fail(Code::kNoSpace, "no room");
     if (trip.there > 0s) co_await sleep_for(env_, trip.there);
     while (!allowed && !std::exchange(allowed_once, false)) {
       auto changed = allowed_changed.wait();
@@ -55,6 +56,7 @@ class ToldHolders : public SecondHolders {
   }
 
   std::string refusal;
+  bool is_full = false;
   bool allowed = true;
   bool allowed_once = false;  // The call that waits, or the next one.
   Notifier allowed_changed;
@@ -150,6 +152,18 @@ class SyncWritesTest : public testing::Test {
   std::unique_ptr<ToldHolders> holders_;
   std::unique_ptr<SyncWrites> writes_;
 };
+
+TEST_F(SyncWritesTest, WhatHintsRefuseIsTriedSeldomUntilSomebodyWaitsForIt) {
+  holders_->is_full = true;
+  EXPECT_EQ(put(1, "one", true), "UNAVAILABLE");
+  world_.run_for(5min);
+  const int before = holders_->calls;
+  world_.run_for(3min);
+  EXPECT_EQ(holders_->calls - before, 3);
+  ASSERT_TRUE(world_.run_until([&] { return holders_->calls == before + 4; }, 2min));
+  holders_->is_full = false;
+  EXPECT_EQ(begin(1, "two", true)->answer, "3.2 on ss1_backup");
+}
 
 TEST_F(SyncWritesTest, IsAcknowledgedAndReadOnceASecondHolderHasIt) {
   EXPECT_EQ(put(1, "one", true), "3.1 on ss1_backup");

@@ -27,7 +27,10 @@ constexpr Duration kChunkTimeout = 10s;
 }  // namespace
 
 void SecondCopies::learn(const wire::SecondCopy& route) {
+  const bool is_news = route.in_sync() != route_.in_sync() || route.catches_up() != route_.catches_up() ||
+                       route.refusal().empty() != route_.refusal().empty();
   route_ = route;
+  if (is_news) state_->sync_writes->wake();
   state_->partner = route.other().server();
   state_->partner_keys.assign(route.other().keys().begin(), route.other().keys().end());
   state_->relayed = route.in_sync() && !route.direct();

@@ -23,6 +23,8 @@ constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
 constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
+// While the other half is away, hints cannot be had, and nobody waits. That may last for days.
+constexpr Duration kRestMax = 1min;
 constexpr size_t kHeldRememberedMax = 1 << 16;
 
 // Whether it may be of an upload whose new chunks are on the other half already.
@@ -209,9 +211,23 @@ void SyncWrites::put_off(FileId id, const std::string& why) {
   file.out_of_step = true;
   file.lacks = Lacks::kUnknown;
   if (is_deleted(id)) return file.give_up();
-  file.not_before = env_.clock.now() + file.retry;
-  tasks_.spawn(wake_after(file.retry));
-  file.retry = std::min<Duration>(file.retry * 2, kRetryMax);
+  const Duration longest = holders_->is_other_half() ? kRetryMax : kRestMax;
+  const Duration pause = std::min(file.retry, longest);
+  file.not_before = env_.clock.now() + pause;
+  tasks_.spawn(wake_after(pause));
+  file.retry = std::min(pause * 2, longest);
+}
+
+void SyncWrites::hurry(File* file) {
+  file->retry = std::min(file->retry, kRetryMax);
+  if (file->not_before <= env_.clock.now() + kRetryMax) return;
+  file->not_before = env_.clock.now();
+  work_.notify_all();
+}
+
+void SyncWrites::wake() {
+  for (auto& [id, file] : files_) hurry(&file);
+  work_.notify_all();
 }
 
 Task<void> SyncWrites::wake_after(Duration delay) {

@@ -196,6 +196,7 @@ Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, D
     }
     auto at = files_.find(file);
     if (at == files_.end() || at->second.held >= std::min(version, at->second.wanted)) co_return Status{};
+    hurry(&at->second);
     // Its client would ask again for each file by itself, and what is held by then would travel once more.
     if (is_told && !at->second.big && !at->second.has_failed()) end = std::max(end, small_push_held_at_ + limit);
     if (env_.clock.now() >= end) {
@@ -292,8 +293,6 @@ void SyncWrites::epoch_ended() {
   for (auto& [id, file] : files_) file.changed.notify_all();
   forget_all();
 }
-
-void SyncWrites::wake() { work_.notify_all(); }
 
 SyncWrites::Held SyncWrites::held(FileId file, Version version) const {
   if (auto at = held_by_other_.find(file); at != held_by_other_.end() && version <= at->second.version) return Held::kByOtherHalf;

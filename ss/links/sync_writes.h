@@ -11,7 +11,7 @@
 // A push of small versions takes all that wait, parents first. The next one waits for its answer, unless the
 // other half takes long (ss/core/push_pace.h). Big ones go beside them, and so do pushes that are full: those of
 // a tree keep both lines and the second holder's disk busy at once. Single writes pass a tree in a push of their own.
-// A push that fails is tried again until the epoch ends.
+// A push that fails is tried again until the epoch ends; seldom, if it is for hints and nobody waits.
 // Few new chunks are enclosed (ss/store/enclosure.h), and versions with very few count as small.
 // A file's next small push to the other half may follow one that is under way. Its answer counts only if all before it
 // were confirmed, so versions come to be held in their order. Else the file rests until it is in no push.
@@ -123,7 +123,7 @@ class SyncWrites {
   Task<void> remember();
   // What waited is told that its outcome is unknown.
   void epoch_ended();
-  // It is served now.
+  // It is served now, or there is news of the second holder.
   void wake();
   Task<void> run();
 
@@ -228,6 +228,7 @@ class SyncWrites {
   Task<void> send(Push* push, SecondHolders::Load load);
   void take_answer(const Pushed& pushed, const SecondHolders::Answer& answer, bool enclosed);
   void put_off(FileId file, const std::string& why);
+  void hurry(File* file);
   Task<void> wake_after(Duration delay);
   Task<void> look_at_limits();
   Lsn settled_position();
