@@ -102,6 +102,15 @@ TEST_F(PoorNameNode, WhatIsSentToOneThatHangsDoesNotPileUp) {
   perform("CREATEFOLDER /g");
 }
 
+TEST_F(PoorNameNode, OneWhoseLineIsWholeAgainCountsBeforeTcpTriesAgain) {
+  world_.net().back_off("nm", "nm3", 30s);
+  world_.run_for(4s);
+  kill("nm2");
+  const Instant began = world_.now();
+  perform("CREATEFOLDER /g");
+  EXPECT_LT(world_.now() - began, 1s);
+}
+
 TEST_F(PoorNameNode, ASlowOneTakesTheLeadForASyncWrite) {
   slow_down("nm3", 1s);
   let_nm3_lead();

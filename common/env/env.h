@@ -80,6 +80,9 @@ class Connection {
   virtual void close() = 0;
   // When it is closed, or the process ends, the kernel gives up what has not arrived. Else it tries for minutes.
   virtual void drop_unsent_at_end() {}
+  // The other machine has confirmed nothing for a second or more, and the kernel tries ever more seldom. So it may
+  // pause for many seconds after a break of the line is over. Not for a slow line, nor for a program that hangs.
+  virtual bool backs_off() const { return false; }
   virtual Address peer() const = 0;
   virtual const PeerIdentity& identity() const = 0;
 };

@@ -25,6 +25,7 @@ class TlsConnection final : public Connection {
   Future<Status> write(std::vector<Bytes> pieces) override;
   void close() override;
   void drop_unsent_at_end() override { raw_->drop_unsent_at_end(); }
+  bool backs_off() const override { return raw_->backs_off(); }
   Address peer() const override { return raw_->peer(); }
   const PeerIdentity& identity() const override;
 

@@ -89,6 +89,17 @@ class Stream final : public HandleOwner, public Flushable {
   }
 
   uv_tcp_t* tcp() { return &tcp_; }
+
+  // What the kernel says of it, if something is under way that the other end has not confirmed.
+  std::optional<tcp_info> while_unconfirmed() const {
+    uv_os_fd_t fd;
+    int unconfirmed = 0;
+    if (uv_fileno(reinterpret_cast<const uv_handle_t*>(&tcp_), &fd) != 0 || ioctl(fd, SIOCOUTQ, &unconfirmed) != 0 || unconfirmed == 0)
+      return std::nullopt;
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info : tcp_info{};
+  }
   uv_stream_t* stream() { return reinterpret_cast<uv_stream_t*>(&tcp_); }
   const Address& peer() const { return peer_; }
 
@@ -294,12 +305,9 @@ class Stream final : public HandleOwner, public Flushable {
 
   void look() {
     watching_.reset();
-    uv_os_fd_t fd;
-    int unconfirmed = 0;
-    tcp_info info{};
-    socklen_t size = sizeof info;
-    if (uv_fileno(reinterpret_cast<uv_handle_t*>(&tcp_), &fd) != 0 || ioctl(fd, SIOCOUTQ, &unconfirmed) != 0 || unconfirmed == 0) return;
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && is_gone(info, kSilentSeconds)) return lost(UV_ETIMEDOUT);
+    const auto info = while_unconfirmed();
+    if (!info) return;
+    if (is_gone(*info, kSilentSeconds)) return lost(UV_ETIMEDOUT);
     watch();
   }
 
@@ -356,6 +364,10 @@ class UvConnection final : public Connection {
     constexpr linger kReset{.l_onoff = 1, .l_linger = 0};
     uv_os_fd_t fd;
     if (uv_fileno(reinterpret_cast<uv_handle_t*>(stream_->tcp()), &fd) == 0) setsockopt(fd, SOL_SOCKET, SO_LINGER, &kReset, sizeof kReset);
+  }
+  bool backs_off() const override {
+    const auto info = stream_->while_unconfirmed();
+    return info && is_gone(*info, /*silent_seconds=*/1);
   }
   Address peer() const override { return stream_->peer(); }
   // TCP proves nothing; common/tls does, over this.

@@ -121,6 +121,7 @@ class Peer {
   Task<void> join_handlers();
 
   bool closed() const { return closed_; }
+  bool backs_off() const { return !closed_ && connection_->backs_off(); }
   uint64_t received_bytes() const { return received_bytes_; }
   // From now on the other end gets a PROGRESS now and then while a frame of its takes long to come.
   void tell_of_slow_frames() { tells_of_slow_frames_ = true; }

@@ -31,6 +31,7 @@ struct MemberLinks::Link {
   Address dialled;
   bool met_another = false;  // Since it was last found.
   std::string refusal;       // The last one that was logged.
+  bool probed = false;       // replace_if_paused() runs.
   TaskGroup tasks;
 };
 
@@ -107,6 +108,15 @@ Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
     co_await pause;
     again = std::min(again * 2, link->met_another ? kDialRefusedMax : kDialAgainMax);
   }
+}
+
+Task<void> MemberLinks::replace_if_paused(std::shared_ptr<Link> link) {
+  for (const auto old = link->peer; old->backs_off();) {
+    const bool is_whole = (co_await env_.net.connect(link->dialled, kMemberDialTimeout)).has_value();
+    if (is_whole && old->backs_off()) old->close();
+    if (!is_whole) co_await sleep_for(env_, kDialAgainMax);
+  }
+  link->probed = false;
 }
 
 void MemberLinks::distrust(Link* link, const Error& why) {
@@ -215,6 +225,14 @@ Task<Result<Reply>> MemberLinks::handle(Peer* peer, uint16_t type, Bytes message
 void MemberLinks::send(const raft::Message& message) {
   const auto to = peer(message.to);
   if (!to) return;
+  if (const auto at = links_.find(message.to); at != links_.end() && at->second->peer == to) {
+    const auto& link = at->second;
+    // Asking the kernel costs a call, and under load answers come all the time.
+    if (!link->probed && !answers(message.to) && to->backs_off()) {
+      link->probed = true;
+      link->tasks.spawn(replace_if_paused(link));
+    }
+  }
   if (++unanswered_[message.to] <= kUnansweredMax) return to->notify(wire::RAFT, encode_raft(message));
   unanswered_.erase(message.to);
   to->close();

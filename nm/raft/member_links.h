@@ -3,6 +3,9 @@
 //
 // The log has their addresses, and only a leader can change it. So one that does not answer at its address is
 // also looked for where it, or a third one, has said that it is.
+//
+// After a break of the line TCP may pause for as long again. Such a connection is given up once a new one can
+// be made.
 #pragma once
 
 #include <functional>
@@ -86,6 +89,7 @@ class MemberLinks final : private PeerHandler {
   std::shared_ptr<Peer> peer(raft::MemberId member) const;
   std::vector<Address> addresses_of(const NameNodeMember& member) const;
   Task<void> keep(std::shared_ptr<Link> link);
+  Task<void> replace_if_paused(std::shared_ptr<Link> link);
   static void distrust(Link* link, const Error& why);
   Task<void> greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer);
 

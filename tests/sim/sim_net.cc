@@ -95,6 +95,8 @@ struct SimSocket {
   size_t in_flight = 0;
   std::deque<Segment> flight;
   Instant last_arrival{};
+  Instant paused_from{};  // By back_off().
+  Instant paused_until{};
   bool armed = false;
   bool watched = false;
   uint64_t progress = 0;
@@ -142,6 +144,7 @@ class SimConnection final : public Connection {
     return net_.write(socket_, executor_, std::move(pieces));
   }
   void close() override { net_.close(socket_); }
+  bool backs_off() const override { return net_.backs_off(*socket_); }
   Address peer() const override { return socket_->peer_address; }
   const PeerIdentity& identity() const override { return socket_->peer_identity; }
 
@@ -266,9 +269,18 @@ void SimNet::cut(const std::string& a, const std::string& b) {
 void SimNet::back_off(const std::string& a, const std::string& b, Duration pause, uint64_t which) {
   for (auto& [id, socket] : sockets_ | std::views::reverse) {
     if (std::minmax(socket->host->name, socket->peer_host->name) != std::minmax(a, b)) continue;
-    if (which & 1) socket->last_arrival = std::max(socket->last_arrival, world_.now() + pause);
+    if (which & 1) {
+      socket->paused_from = world_.now();
+      socket->paused_until = socket->last_arrival = std::max(socket->last_arrival, world_.now() + pause);
+    }
     which = std::rotr(which, 1);
   }
+}
+
+bool SimNet::backs_off(const SimSocket& socket) const {
+  constexpr Duration kThreeTries = 7 * kRetransmitAfter;
+  const Instant now = world_.now();
+  return !socket.flight.empty() && now >= socket.paused_from + kThreeTries && now < socket.paused_until;
 }
 
 // --- connecting

@@ -57,6 +57,7 @@ class SimNet {
   // What is sent over the connections that stand between the two waits so long, as TCP does after losses.
   // `which`: a bit for each of their ends, the newest first.
   void back_off(const std::string& a, const std::string& b, Duration pause, uint64_t which = UINT64_MAX);
+  bool backs_off(const SimSocket& socket) const;
   // Both directions.
   void set_link(const std::string& a, const std::string& b, LinkOptions options);
   void clear_link(const std::string& a, const std::string& b);
