@@ -52,6 +52,19 @@ TEST_F(SmallBesideBig, APhotoPassesTwoVideos) {
   EXPECT_LT(end(begin("WAIT /photo")), 25s) << "the videos take 140 s";
 }
 
+TEST_F(SmallBesideBig, ALetterPassesThousandsOfDeletions) {
+  make_tree(5000, 10);
+  put_tree();
+  end(begin("DELETEFOLDER -r /t"));
+  world_.host("ss1_backup").disk.set_latency({1ms, 1ms}, {1s, 1s}, {1ms, 1ms});
+  end(begin("PURGE"));
+  put("/letter", 200'000);
+  world_.run_for(100ms);
+  ASSERT_GE(member("ss1_backup").job_bytes(), 200'000u);
+  for (int i = 0; i < 100 && member("ss1_backup").job_bytes() > 0; ++i) world_.run_for(500ms);
+  EXPECT_GT(member("ss1_backup").jobs(), 1000u);
+}
+
 TEST_F(SmallBesideBig, ASyncWritePassesFourVideos) {
   narrow_the_relay();
   for (const std::string user : {"sync-a", "sync-b", "sync-c", "sync-d"})

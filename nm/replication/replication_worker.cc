@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "common/env/side_by_side.h"
@@ -37,6 +38,10 @@ constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
 bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
 
+bool brings_content(const Job& job) { return job.to && job.kind != JobKind::kDelete; }
+
+bool is_full_without_contents(const std::vector<Job>& jobs) { return jobs.size() >= kJobsInBatch && std::ranges::none_of(jobs, brings_content); }
+
 Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
 
 }  // namespace
@@ -58,6 +63,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       passing_{{{0, kSmallJobBytes}, {kSmallJobBytes + 1, kMiddleJobBytes}, {kMiddleJobBytes + 1, kLargeJobBytes}}},
       of_waits_{{{.job_bytes_min = 0, .job_bytes_max = kMiddleJobBytes, .awaited = AwaitedJobs()},
                  {.job_bytes_min = 0, .job_bytes_max = UINT64_MAX, .awaited = AwaitedJobs()}}},
+      contents_{0, kMiddleJobBytes},
       resync_rate_(env),
       chunks_(env, LineBudget::among_servers(UINT64_MAX)),
       batch_(LineBudget::among_servers(kBatchBytes)),
@@ -67,7 +73,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
 bool ReplicationWorker::is_big_job(const Job& job) { return job.bytes > kJobBytes.bytes_max; }
 
 void ReplicationWorker::wake() {
-  in_order_.woken = promised_.woken = true;
+  in_order_.woken = promised_.woken = contents_.woken = true;
   for (Intake& intake : passing_) intake.woken = true;
   changed_.notify_all();
 }
@@ -104,7 +110,8 @@ void ReplicationWorker::hold_back(std::set<FileId> files) {
 
 Task<void> ReplicationWorker::idle() {
   const auto is_busy = [](const Intake& intake) { return intake.batches > 0; };
-  while (is_busy(in_order_) || is_busy(promised_) || std::ranges::any_of(passing_, is_busy) || std::ranges::any_of(of_waits_, is_busy)) {
+  while (is_busy(in_order_) || is_busy(promised_) || is_busy(contents_) || std::ranges::any_of(passing_, is_busy) ||
+         std::ranges::any_of(of_waits_, is_busy)) {
     auto finished = finished_.wait();
     co_await finished;
   }
@@ -118,6 +125,7 @@ ReplicationWorker::Intake* ReplicationWorker::intake_to_fill() {
   for (Intake& intake : of_waits_) {
     if (intake.batches == 0 && !intake.awaited->empty()) return &intake;
   }
+  if (without_contents_ == kBatchesAtOnce && contents_.batches == 0 && contents_.may_find_more()) return &contents_;
   if (big_batches_.size() < kBatchesAtOnce) return nullptr;
   Intake* best = nullptr;
   for (Intake& intake : passing_) {
@@ -140,7 +148,10 @@ Task<void> ReplicationWorker::run() {
       intake->woken = false;
       intake->upto = catalogue_->last_job_sequence();
     }
-    std::vector<Job> batch = intake == &promised_ ? take_promised() : intake->awaited ? take_awaited(intake) : take_batch(intake);
+    std::vector<Job> batch = intake == &promised_   ? take_promised()
+                             : intake == &contents_ ? take_contents()
+                             : intake->awaited      ? take_awaited(intake)
+                                                    : take_batch(intake);
     if (intake->after >= intake->upto) intake->after = 0;
     if (batch.empty()) {
       if (intake->after != 0) co_await sleep_for(env_, kRestBehindPages);
@@ -153,6 +164,7 @@ Task<void> ReplicationWorker::run() {
     if (is_big_batch(batch) && refused_.has(batch.front().object)) tried_again_ = batch.front().object;
     ++intake->batches;
     if (intake == &in_order_ && is_big_batch(batch)) big_batches_.insert(batch.front().bytes);
+    without_contents_ += intake == &in_order_ && is_full_without_contents(batch);
     intake->woken = true;  // There may be more behind this batch.
     tasks_.spawn(carry(intake, std::move(batch)));
   }
@@ -247,6 +259,31 @@ std::vector<Job> ReplicationWorker::take_awaited(Intake* intake) {
     bytes += job->bytes;
     batch.push_back(*job);
   }
+  return batch;
+}
+
+std::vector<Job> ReplicationWorker::take_contents() {
+  std::vector<Job> batch;
+  contents_.after = 0;
+  const Server* server = catalogue_->server(target_);
+  if (server == nullptr || !server->in_sync || acting_half() == target_) return batch;
+  // They may need the room that the deletions make.
+  if (const auto room = links_->room(target_); room.out_of_inodes || room.free_bytes < kContentLeavesFree + catalogue_->lag(server->id).bytes)
+    return batch;
+  uint64_t bytes = 0;
+  for (int pages = 0; pages < kPagesInTurn; ++pages) {
+    const std::vector<Job> page = catalogue_->jobs(server->id, contents_seen_, kJobsInBatch);
+    if (page.empty()) return batch;
+    for (const Job& job : page) {
+      if (brings_content(job) && job.bytes <= contents_.job_bytes_max && may_pass(job.object)) {
+        if (!batch.empty() && (bytes + job.bytes > kBatchBytes || batch.size() == kJobsInBatch)) return batch;
+        bytes += job.bytes;
+        batch.push_back(job);
+      }
+      contents_seen_ = job.sequence;
+    }
+  }
+  contents_.after = contents_seen_;
   return batch;
 }
 
@@ -368,6 +405,7 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   }
   --intake->batches;
   if (intake == &in_order_ && is_big_batch(jobs)) big_batches_.erase(big_batches_.find(jobs.front().bytes));
+  without_contents_ -= intake == &in_order_ && is_full_without_contents(jobs);
   finished_.notify_all();
   wake();
 }

@@ -3,8 +3,8 @@
 //
 // One worker for each server of the cluster. It takes jobs in order of queueing;
 // jobs of different objects are independent, so a few batches are under way at
-// once, small jobs pass big ones, and those of a WAIT pass the queue. A job ends by JobsDone in the log; until then it is done again after any
-// failure, which its target answers with "already". worker_versions.cc has the way of the versions.
+// once, small jobs pass big ones, contents pass deletions, and those of a WAIT pass the queue. A job ends by JobsDone in the log;
+// until then it is done again after any failure, which its target answers with "already". worker_versions.cc has the way of the versions.
 #pragma once
 
 #include <array>
@@ -122,6 +122,7 @@ class ReplicationWorker {
   std::vector<Job> take_batch(Intake* intake);
   std::vector<Job> take_promised();
   std::vector<Job> take_awaited(Intake* intake);
+  std::vector<Job> take_contents();
   bool may_pass(FileId object) const;
   Task<void> rest_from_promised();
   std::string acting_half() const;
@@ -180,6 +181,10 @@ class ReplicationWorker {
   std::array<Intake, 3> passing_;
   std::array<Intake, 2> of_waits_;  // For little, and for much.
   std::set<FileId> going_first_;    // The batch of those for little.
+  // While all batches in order are full of deletions and names, small contents pass: these are on one half alone.
+  Intake contents_;
+  size_t without_contents_ = 0;  // Such batches.
+  uint64_t contents_seen_ = 0;   // Each job is looked at once.
   Intake promised_{0, UINT64_MAX};  // Sync writers need the room of these hints before a long filling ends.
   bool promised_rest_ = false;
   std::set<FileId> hurried_;  // They go with those.
