@@ -169,6 +169,31 @@ TEST_F(Filling, PromisedHintsPassTheQueue) {
   }
 }
 
+Task<void> write_on(SimClient* client, int* written) {
+  for (;; ++*written) {
+    const auto done =
+        co_await client->session().put(fmt::format("/f{}", *written), some_bytes(*written, 200'000), {});
+    EXPECT_TRUE(done) << done.error().message;
+  }
+}
+
+TEST_F(OnePair, ASlowHalfGetsInSyncWhileASyncWriterOutrunsIt) {
+  start();
+  world_.net().set_link("nm", "ss1", {.bytes_per_second = 2'000'000});
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 1'000'000});
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  int written = 0;
+  SimClient& bob = cluster_.client("sync-bob");
+  TaskGroup writing(bob.env().executor);
+  writing.spawn(write_on(&bob, &written));
+  world_.run_for(2s);
+  cluster_.start("ss1_backup");
+  EXPECT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1_backup")->in_sync; }, 90s));
+  EXPECT_GT(written, 50);
+  writing.cancel();
+}
+
 TEST_F(Filling, AHalfAnswersReadsAfterItsPartnerWasGivenUp) {
   kill("ss1");
   put("/f", "one");

@@ -184,7 +184,7 @@ Task<Status> ReturningHalves::note_in_sync(std::string name, Incarnation incarna
 
 // A version that neither half has, and whose hint goes onto nothing, is told as lost. Its job is then
 // replaced by one for what is left, and that one ends without the hint.
-Task<void> ReturningHalves::end_hints_without_job(ServerId target) {
+Task<bool> ReturningHalves::end_hints_without_job(ServerId target) {
   constexpr uint32_t kAtOnce = 1000;
   wire::Command command;
   for (const Hint& hint : catalogue_->newest_promised(target, kAtOnce)) {
@@ -194,19 +194,29 @@ Task<void> ReturningHalves::end_hints_without_job(ServerId target) {
     *done->mutable_to() = to_wire(hint.version);
   }
   const Server* server = catalogue_->server(target);
-  if (!command.has_add_jobs() || server == nullptr) co_return;
+  if (!command.has_add_jobs() || server == nullptr) co_return false;
   command.mutable_add_jobs()->set_target(server->name);
   (void)co_await proposer_->propose(std::move(command));
+  co_return true;
 }
 
 // In sync is who has everything that was acknowledged with hints, too: what came with them during
-// the comparison is behind its end in the queue.
+// the comparison is behind its end in the queue. While it holds sync writes itself, nobody waits for this.
+// To begin anew would let writers that outrun it add hints for ever.
 Task<Status> ReturningHalves::until_hints_are_gone(ServerId target) {
-  const Instant end = env_.clock.now() + patience_;
-  while (catalogue_->hint_totals(target).sync_hints > 0) {
-    if (env_.clock.now() >= end) {
-      co_await end_hints_without_job(target);
-      co_return fail(Code::kUnavailable, "its hints are not handed off");
+  constexpr Duration kBatchWithin = std::chrono::seconds(30);
+  Instant end = env_.clock.now() + patience_;
+  Instant shrunk_at = env_.clock.now();
+  for (uint64_t fewest = UINT64_MAX; const uint64_t left = catalogue_->hint_totals(target).sync_hints;) {
+    const Instant now = env_.clock.now();
+    if (left < fewest) fewest = left, shrunk_at = now;
+    if (now >= end) {
+      const bool ended_some = co_await end_hints_without_job(target);
+      const Server* half = catalogue_->server(target);
+      if (ended_some || half == nullptr || !can_hold(*half) || now >= shrunk_at + kBatchWithin)
+        co_return fail(Code::kUnavailable, "its hints are not handed off");
+      end = now + patience_;
+      continue;
     }
     co_await wait_until(env_, {&catalogue_->applied()}, end);
   }

@@ -79,7 +79,7 @@ class ReturningHalves {
   Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file, Attempts attempts);
   Task<void> tell_no_room(std::string server, FileId file);
   Task<Status> note_in_sync(std::string server, Incarnation incarnation, size_t unfit);
-  Task<void> end_hints_without_job(ServerId target);
+  Task<bool> end_hints_without_job(ServerId target);  // Whether there were any.
   Task<Status> until_hints_are_gone(ServerId target);
   bool started_anew(const std::string& server, Incarnation incarnation) const;
 

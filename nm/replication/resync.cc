@@ -108,9 +108,12 @@ Task<Status> Resync::run() {
   // Sync writes go on with hints meanwhile, and may have to wait while the last of these are brought. So there are to be few.
   for (Duration before = Duration::max();; backlog.emplace(catalogue_, target_id)) {
     const Instant began = env_.clock.now();
+    const Lag lacked = catalogue_->lag(target_id);
     CO_RETURN_IF_ERROR(co_await until_jobs_done(source, *backlog));
     const Duration took = env_.clock.now() - began;
-    if (took < kShortRound || took >= before || catalogue_->hint_totals(target_id).sync_hints == 0) co_return Status{};
+    const Lag lacks = catalogue_->lag(target_id);
+    const bool is_outrun = took > before / 4 * 3 || (lacks.jobs >= lacked.jobs && lacks.bytes >= lacked.bytes);
+    if (took < kShortRound || is_outrun || catalogue_->hint_totals(target_id).sync_hints == 0) co_return Status{};
     before = took;
   }
 }
