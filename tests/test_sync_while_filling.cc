@@ -189,7 +189,7 @@ TEST_F(OnePair, ASlowHalfGetsInSyncWhileASyncWriterOutrunsIt) {
   writing.spawn(write_on(&bob, &written));
   world_.run_for(2s);
   cluster_.start("ss1_backup");
-  EXPECT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1_backup")->in_sync; }, 90s));
+  EXPECT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1_backup")->in_sync; }, 45s));
   EXPECT_GT(written, 50);
   writing.cancel();
 }
