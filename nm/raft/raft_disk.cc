@@ -19,6 +19,8 @@ constexpr uint32_t kSnapshotMagic = 0x70735355;  // "USsp"
 constexpr uint32_t kSmallFileMax = 1 << 20;
 constexpr size_t kEntryHeadSize = 18;
 constexpr Duration kWriteAgainAfter = std::chrono::milliseconds(100);
+// Each attempt syncs, and a disk may be full for days.
+constexpr Duration kWriteAgainAfterMax = std::chrono::seconds(5);
 
 void put_string(Bytes& out, BytesView text) {
   put_fixed<uint32_t>(out, static_cast<uint32_t>(text.size()));
@@ -326,20 +328,23 @@ void RaftDisk::ended(uint64_t number, const Status& status) {
   if (status) {
     CHECK(writes_.front().number == number);
     writes_.pop_front();
-    told_full_ = false;
+    full_since_.reset();
     if (done_) done_(number);
     return;
   }
   if (status.error().code != Code::kNoSpace) return options_.fatal(status.error());
-  if (!std::exchange(told_full_, true))
+  if (!full_since_) {
+    full_since_ = env_.clock.now();
     log_warning(options_.folder + ": the disk is full; what is to be written there waits for room");
+  }
   refused_ = true;
   tasks_.spawn(write_again());
 }
 
 // What of it is there already is replaced by the same.
 Task<void> RaftDisk::write_again() {
-  auto pause = sleep_for(env_, kWriteAgainAfter);
+  const Duration full_for = env_.clock.now() - *full_since_;
+  auto pause = sleep_for(env_, std::clamp(full_for / 100, kWriteAgainAfter, kWriteAgainAfterMax));
   co_await pause;
   refused_ = false;
   for (const raft::Write& write : writes_) begin(write);

@@ -117,7 +117,7 @@ class RaftDisk {
   std::deque<raft::Write> writes_;  // Not durable yet.
   std::function<void(uint64_t)> done_;
   bool refused_ = false;
-  bool told_full_ = false;
+  std::optional<Instant> full_since_;
   bool damaged_ = false;         // Opening found something in the log damaged.
   bool behind_damage_ = false;   // The next record is the first one behind that.
   uint64_t maybe_replaced_ = 0;  // An entry that the damage may have replaced.
