@@ -18,6 +18,7 @@
 #include "common/uv/torn_line.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/call.h"
+#include "common/wire/durability.pb.h"
 #include "common/wire/identity.pb.h"
 #include "common/wire/name_nodes.pb.h"
 #include "common/wire/read_files.h"
@@ -64,7 +65,7 @@ class Server final : public PeerHandler {
       co_return make_reply(later);
     }
     if (type == wire::LOGIN) peer->set_caller("ann lee");
-    if (type == wire::HELLO || type == wire::LOGIN || type == wire::HEARTBEAT) co_return Reply{};
+    if (type == wire::HELLO || type == wire::LOGIN || type == wire::HEARTBEAT || type == wire::REPLICATE) co_return Reply{};
     if (type == wire::PUT_FILES) {
       wire::PutFilesReply reply;
       reply.add_files()->mutable_version()->mutable_version()->set_epoch(12);
@@ -138,6 +139,11 @@ Task<void> ask(Peer* client) {
   locate.set_right(wire::RIGHT_WRITE);
   (void)co_await client->call(wire::LOCATE, locate.SerializeAsString(), {}, 5s);
   (void)co_await client->call(wire::LOCATE, "\xff\xff", {}, 5s);
+  wire::ReplicateRequest second_copy;
+  second_copy.set_server("ss1");
+  (void)co_await client->call(wire::REPLICATE, second_copy.SerializeAsString(), {}, 5s);  // It asks for room.
+  second_copy.add_versions();
+  (void)co_await client->call(wire::REPLICATE, second_copy.SerializeAsString(), {}, 5s);
   wire::PutFilesRequest many;
   for (uint64_t file : {78, 79}) {
     *many.add_files()->mutable_put() = put;
@@ -303,6 +309,7 @@ TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   EXPECT_THAT(text, HasSubstr(" LOCATE (damaged): DENIED "));
   EXPECT_THAT(text, HasSubstr(" TYPE_9999: DENIED "));
   EXPECT_THAT(text, Not(HasSubstr("HEARTBEAT")));
+  EXPECT_THAT(text, HasSubstr(" REPLICATE server=ss1 versions=1: done "));
   // Of many each has a line of its own.
   EXPECT_THAT(text, HasSubstr(" PUT file_id=78 request=abc.4 name=report.txt bytes=5: done version=12.0 in "));
   EXPECT_THAT(text, HasSubstr(" PUT file_id=79 request=abc.4 name=report.txt bytes=5: LOCKED \"sentence 0 is being written\" in "));
@@ -312,7 +319,7 @@ TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   EXPECT_THAT(text, HasSubstr(" LOCATE path=\"/a b\" create=IF_MISSING: DENIED "));
   EXPECT_THAT(text, HasSubstr(" LOCATE: done file_id=77 in "));
   EXPECT_THAT(text, HasSubstr(" SET_GROUP group=staff add=2 added=ann added=ben: DENIED "));
-  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 15);
+  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 16);
 }
 
 TEST(Audit, json_has_one_object_a_line) {

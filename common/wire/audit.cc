@@ -236,6 +236,7 @@ void Audit::answered(const Peer& peer, const HeardRequest& request, const Result
   if (type == wire::RAFT) return;
   const bool is_heartbeat = type == wire::HEARTBEAT || type == wire::SIDE_HEARTBEAT;
   if (result && (is_heartbeat || type == wire::CONTACTS || type == wire::DISK_NEWS || type == wire::NEEDED_HINTS)) return;
+  if (result && type == wire::REPLICATE && !what.contains(" versions=")) return;  // It asks for room.
   const std::string& server = peer.identity().name;
   const std::string name = printable_whole(server.empty() ? caller : server);
   const Who who{peer.address(), server.empty() ? "user" : "server", name};
