@@ -107,8 +107,10 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
     ++refusals_;
   }
   append_ended(file);
-  // A rescue has brought the chunks of the versions behind it too.
-  const bool last = !version->record().more_follow() && version->record().kind() != wire::CHANGE_CHECKPOINT;
+  // A rescue has brought the chunks of the versions behind it too. Those of a version that was given up for
+  // one damaged chunk would all travel again for the next one.
+  const wire::VersionRecord& record = version->record();
+  const bool last = !record.more_follow() && !record.given_up() && record.kind() != wire::CHANGE_CHECKPOINT;
   // Pushes that follow each other keep a file open for good.
   if (!status || !last || (open_.contains(file) && version->local.originated())) return;
   // Clients go on writing to a file while a rescue brings the chunks of another version of it.
