@@ -60,7 +60,7 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
   }
   if (started_anew(name, incarnation)) co_return std::nullopt;
   const Attempts attempts = attempts_at_pair(name);
-  FileId no_room = kNoFile;
+  NoRoom no_room;
   std::erase_if(next_way_,
                 [&](const auto& half) { return half.first == name && half.second.first != incarnation; });
   const Way way = way_back(name);
@@ -70,13 +70,13 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
   if (started_anew(name, incarnation)) co_return std::nullopt;
   // By turns: a rescue may take less room than it seems, and its attempts become rarer.
   if (!filled && way == Way::kChangePlaces) next_way_[name] = {incarnation, Way::kRescue};
-  if (!filled && way == Way::kRescue && no_room != kNoFile)
+  if (!filled && way == Way::kRescue && no_room.file != kNoFile)
     next_way_[name] = {incarnation, Way::kChangePlaces};
   if (filled) filled_[name] = incarnation;
   if (filled) std::erase_if(without_room_, [&](const auto& half) { return attempts.contains(half.first); });
   if (!filled) log_warning("resync of " + name + " to be tried again: " + filled.error().to_string());
-  if (!filled && no_room != kNoFile && !is_first_rescue)
-    co_await wait_for_room(name, incarnation, no_room, attempts);
+  if (!filled && no_room.file != kNoFile && !is_first_rescue)
+    co_await wait_for_room(name, incarnation, no_room.file, attempts);
   if (started_anew(name, incarnation)) co_return std::nullopt;
   co_return filled;
 }
@@ -138,7 +138,7 @@ Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnat
   }
 }
 
-Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Way way, FileId* no_room) {
+Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Way way, NoRoom* no_room) {
   Resync resync(
       env_, name, catalogue_, proposer_, links_,
       [this](const std::string& server) { return workers_->of(server); }, &told_[name]);
@@ -157,7 +157,8 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Wa
     resync.leave_in_place();
   const Status compared = co_await resync.run();
   if (resync.met_damage()) unreadable_since_.try_emplace(name, incarnation, env_.clock.now());
-  *no_room = resync.no_room();
+  no_room->file = resync.no_room();
+  if (!compared && no_room->file != kNoFile) no_room->others_go_on = resync.take_held_back();
   CO_RETURN_IF_ERROR(compared);
   unreadable_since_.erase(name);
   if (!resync.left().empty()) co_return co_await take_place_(name, incarnation);

@@ -73,7 +73,11 @@ class ReturningHalves {
   // places.
   enum class Way : bool { kRescue, kChangePlaces };
   Way way_back(const std::string& server) const;
-  Task<Status> fill(std::string server, Incarnation incarnation, Way way, FileId* no_room);
+  struct NoRoom {
+    FileId file = kNoFile;
+    std::unique_ptr<Resync::HeldBack> others_go_on;
+  };
+  Task<Status> fill(std::string server, Incarnation incarnation, Way way, NoRoom* no_room);
   using Attempts = std::map<std::string, RefusedJobs::Attempt>;  // By half.
   Attempts attempts_at_pair(const std::string& server) const;
   Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file, Attempts attempts);

@@ -383,7 +383,7 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
     }
     co_await removing.join();
   } else if (ok && !versions.empty()) {
-    auto rest = co_await carry_hinted(versions);
+    auto rest = co_await carry_hinted(without_hopeless(versions));
     if (rest) rest = without_hopeless(*std::move(rest));
     ok = rest.has_value() && (rest->empty() || co_await carry_versions(source, *rest));
   }

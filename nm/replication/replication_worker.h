@@ -74,8 +74,24 @@ class ReplicationWorker {
   }
   // How often it had to be compared anew.
   uint64_t doubts() const { return doubts_; }
-  // All was compared but these files: it gets the versions of the others. None: that is over.
-  void hold_back(std::set<FileId> files);
+  // All was compared but these files: it gets the versions of the others, while this lives and no later one does.
+  class HeldBack {
+   public:
+    HeldBack(ReplicationWorker* worker, std::set<FileId> files) : worker_(worker) {
+      worker_->holder_ = this;
+      worker_->hold_back(std::move(files));
+    }
+    HeldBack(const HeldBack&) = delete;
+    HeldBack& operator=(const HeldBack&) = delete;
+    ~HeldBack() {
+      if (worker_->holder_ != this) return;
+      worker_->holder_ = nullptr;
+      worker_->hold_back({});
+    }
+
+   private:
+    ReplicationWorker* worker_;
+  };
   bool holds_back() const { return !held_back_.empty(); }
   // Versions of one of them are queued.
   bool holds_versions_back() const { return holds_versions_back_; }
@@ -118,6 +134,7 @@ class ReplicationWorker {
     uint64_t upto = 0;
     std::optional<AwaitedJobs> awaited{};  // It takes these, and does not read the queue.
   };
+  void hold_back(std::set<FileId> files);
   Intake* intake_to_fill();
   std::vector<Job> take_batch(Intake* intake);
   std::vector<Job> take_promised();
@@ -196,6 +213,7 @@ class ReplicationWorker {
   bool rest_compared_ = false;
   uint64_t doubts_ = 0;
   std::set<FileId> held_back_;
+  const HeldBack* holder_ = nullptr;
   bool holds_versions_back_ = false;
   ByteRate resync_rate_;
   // Objects in a batch, until their JobsDone is committed, with the bytes of the chunks that were carried.

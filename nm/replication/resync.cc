@@ -93,14 +93,14 @@ Task<Status> Resync::run() {
       std::set<FileId> files = left_;
       for (const auto& [id, file] : last_there_) files.insert(FileId{id});
       CO_RETURN_IF_ERROR(check_compared(source));
-      held_back_.emplace(worker_, std::move(files));
+      held_back_ = std::make_unique<HeldBack>(worker_, std::move(files));
       paused.reset();
       CO_RETURN_IF_ERROR(co_await compare_listed(source, &last_here_, &last_there_, BigOnes::kNow));
     }
     // Else the source is compared when the two have changed places.
     if (left_.empty()) CO_RETURN_IF_ERROR(co_await settle(source));
     if (!left_.empty()) CO_RETURN_IF_ERROR(check_compared(source));
-    held_back_.emplace(worker_, left_);
+    held_back_ = std::make_unique<HeldBack>(worker_, left_);
     backlog.emplace(catalogue_, target_id);
   }
   filling_ = true;

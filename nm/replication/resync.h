@@ -7,6 +7,7 @@
 
 #include <map>
 #include <optional>
+#include <memory>
 #include <set>
 #include <string>
 
@@ -19,6 +20,7 @@
 #include "nm/core/compare_halves.h"
 #include "nm/core/filling_order.h"
 #include "nm/replication/backlog.h"
+#include "nm/replication/replication_worker.h"
 #include "nm/replication/rescue.h"
 #include "nm/replication/unfit_files.h"
 #include "nm/servers/server_calls.h"
@@ -27,7 +29,6 @@
 namespace understudy {
 
 class Catalogue;
-class ReplicationWorker;
 
 struct ResyncProgress {
   bool compared = false;     // What only the target had has come back, but for big files.
@@ -42,6 +43,8 @@ struct ResyncProgress {
 
 class Resync {
  public:
+  using HeldBack = ReplicationWorker::HeldBack;
+
   // All pointers outlive it. `told`: events of versions that attempts before this one could not set aside.
   Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
          Rescue::WorkerOf worker_of, std::set<std::string>* told);
@@ -51,6 +54,8 @@ class Resync {
   bool met_damage() const { return damage_.has_value(); }
   // The file for which a disk had no room, if that is why it ended.
   FileId no_room() const { return not_set_aside_ != kNoFile ? not_set_aside_ : rescue_.no_room(); }
+  // After such an end. While it lives, the target goes on getting the files that were compared. nullptr: it gets none.
+  std::unique_ptr<HeldBack> take_held_back() { return std::move(held_back_); }
   // Before run(). What only the target has of files that stood still at the source is not rescued, and stays in its line.
   void leave_in_place() { leaves_ = true; }
   // Those files. If there are any, the target is in sync only as the acting primary, and gets no versions of them while this lives.
@@ -65,18 +70,6 @@ class Resync {
   const ResyncProgress& progress() const { return progress_; }
 
  private:
-  // While it lives, the target gets the versions of all files but these.
-  class HeldBack {
-   public:
-    HeldBack(ReplicationWorker* worker, std::set<FileId> files) : worker_(worker) { worker_->hold_back(std::move(files)); }
-    HeldBack(const HeldBack&) = delete;
-    HeldBack& operator=(const HeldBack&) = delete;
-    ~HeldBack() { worker_->hold_back({}); }
-
-   private:
-    ReplicationWorker* worker_;
-  };
-
   Task<Status> settle(std::string source);
   Task<Status> compare(std::string source);
   bool is_forgotten(FileId id) const;
@@ -122,7 +115,7 @@ class Resync {
   FillingOrder never_had_;
   bool leaves_ = false;
   std::set<FileId> left_;
-  std::optional<HeldBack> held_back_;
+  std::unique_ptr<HeldBack> held_back_;
   UnfitFiles unfit_files_{target_, catalogue_, links_, worker_};
   std::set<FileId> unfit_;
   FileId not_set_aside_ = kNoFile;
