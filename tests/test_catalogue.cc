@@ -81,6 +81,21 @@ TEST_F(CatalogueTest, ThePairOfAFileIsFoundThoughItMovesBehindTheWalk) {
   EXPECT_TRUE(found_after("/t/a/f", "/t/f"));
   done(move("/t/f", "/t/a/f"));
   EXPECT_FALSE(found_after("/t/a/f", "/f"));
+  done(folder("/d"));
+  done(move("/f", "/d/f"));
+  EXPECT_TRUE(found_after("/d", "/t/d"));
+}
+
+TEST_F(CatalogueTest, MovesElsewhereDoNotKeepAWalkFromEnding) {
+  make_pair();
+  for (const char* path : {"/t", "/other0"}) done(folder(path));
+  for (int i = 0; i < 1500; ++i) done(link("/t/" + std::to_string(i), "x"));
+  PairsOfTree tree(catalogue_.get(), catalogue_->find("/t")->id);
+  for (int i = 0; i < 3; ++i) {
+    tree.look();
+    done(move("/other" + std::to_string(i), "/other" + std::to_string(i + 1)));
+  }
+  EXPECT_TRUE(tree.is_known(catalogue_->pair("ss1")->id));
 }
 
 TEST_F(CatalogueTest, Links) {

@@ -33,14 +33,23 @@ std::vector<TreePieces::Found> TreePieces::next(uint32_t limit) {
 }
 
 PairsOfTree::PairsOfTree(Catalogue* catalogue, FileId folder)
-    : catalogue_(catalogue),
-      folder_(folder),
-      last_move_(catalogue->last_move()),
-      pieces_(catalogue, folder) {}
+    : catalogue_(catalogue), folder_(folder), seen_(catalogue->applied_index()), pieces_(catalogue, folder) {}
+
+// Files that were moved into the tree, or in it, are noted on the way.
+bool PairsOfTree::has_missed_a_folder() {
+  const RecentMoves& moves = catalogue_->recent_moves();
+  const uint64_t seen = std::exchange(seen_, catalogue_->applied_index());
+  if (!moves.has_all_behind(seen)) return true;
+  for (const RecentMoves::Move& move : moves.behind(seen)) {
+    const auto node = catalogue_->is_under(move.node, folder_) ? catalogue_->node(move.node) : std::nullopt;
+    if (node && node->kind == NodeKind::kFolder) return true;
+    if (node && node->kind == NodeKind::kFile) found_.insert(node->pair);
+  }
+  return false;
+}
 
 void PairsOfTree::look() {
-  if (std::exchange(last_move_, catalogue_->last_move()) != catalogue_->last_move())
-    pieces_ = TreePieces(catalogue_, folder_);
+  if (has_missed_a_folder()) pieces_ = TreePieces(catalogue_, folder_);
   for (const auto& [node, path_size] : pieces_.next(kLookedAtInTurn)) {
     if (node.kind == NodeKind::kFile) found_.insert(node.pair);
   }

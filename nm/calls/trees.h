@@ -39,7 +39,8 @@ class TreePieces {
   std::vector<Open> open_;
 };
 
-// Which pairs have files of a tree. Unlike TreePieces it misses none: it begins again when a name was moved.
+// Which pairs have files of a tree. Unlike TreePieces it misses none: it begins again when a folder was
+// moved into the tree, or in it.
 class PairsOfTree {
  public:
   // The catalogue outlives it.
@@ -51,9 +52,11 @@ class PairsOfTree {
   bool is_known(PairId pair) const { return !pieces_.more() || found_.contains(pair); }
 
  private:
+  bool has_missed_a_folder();
+
   Catalogue* catalogue_;
   FileId folder_;
-  uint64_t last_move_;
+  uint64_t seen_;  // The moves up to this entry of the log.
   TreePieces pieces_;
   std::set<PairId> found_;
 };

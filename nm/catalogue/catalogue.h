@@ -287,8 +287,6 @@ class Catalogue {
   // Where in the log a user or a key changed last: what was made of them before is to be made anew. Never 0, and the same
   // only for the same people, also behind a catalogue that came whole.
   uint64_t people_changes() const { return people_changes_; }
-  // Where in the log a name was last moved, since this start: a walk during which it stays the same has missed nothing.
-  uint64_t last_move() const { return recent_moves_.last(); }
   uint64_t objects_made() const { return store_->cluster.next_object; }
   const RecentMoves& recent_moves() const { return recent_moves_; }
 

@@ -31,7 +31,6 @@ class RecentMoves {
       folders_ -= moves_.front().from.size();
     }
   }
-  uint64_t last() const { return moves_.empty() ? 0 : moves_.back().index; }
   bool has_all_behind(uint64_t index) const { return forgotten_ <= index; }
   auto behind(uint64_t index) const {
     return std::ranges::subrange(std::ranges::upper_bound(moves_, index, {}, &Move::index), moves_.end());
