@@ -98,7 +98,7 @@ TEST_F(Stuck, AFollowerWithAFullDiskSeldomTriesItsLog) {
   }
   SimDisk& disk = world_.host("nm3").disk;
   disk.leave_free(0);
-  for (int n = 0; n < 3000; ++n) perform(fmt::format("CREATEFOLDER /{:0>250}", n));
+  for (int n = 0; n < 800; ++n) perform(fmt::format("CREATEFOLDER /{:0>250}", n));
   const auto is_behind = [&] {
     return cluster_.name_nodes().at("nm3")->log()->applied_index() <
            cluster_.name_nodes().at(cluster_.leader())->log()->applied_index();

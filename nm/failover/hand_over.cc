@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint64_t kFewJobs = 64;
 constexpr uint64_t kFewBytes = 4 << 20;
+constexpr uint32_t kLaterNamesMax = 1000;
 constexpr int kPatienceFactorMax = 4;
 constexpr Duration kLongTriesEvery = std::chrono::minutes(10);  // Writers wait, perhaps for a dying disk.
 
@@ -84,7 +85,15 @@ Task<Status> HandOver::drain(std::string from, std::string to, Epoch epoch, bool
   if (!drained && env_.clock.now() >= asked + patience) co_return ran_out(to, drained.error().message);
   if (!drained) co_return std::unexpected(drained.error());
   const Instant end = env_.clock.now() + patience;
-  while (catalogue_->lag(id).jobs > 0) {
+  // Names go on changing, and an acting primary takes them as well.
+  const uint64_t drained_at = catalogue_->last_job_sequence();
+  const auto has_all = [&] {
+    const Lag lag = catalogue_->lag(id);
+    if (lag.files > 0 || lag.versions > 0 || lag.jobs > kLaterNamesMax) return false;
+    const std::vector<Job> names = catalogue_->jobs(id, 0, kLaterNamesMax);
+    return names.size() == lag.jobs && (names.empty() || names.front().sequence > drained_at);
+  };
+  while (!has_all()) {
     if (env_.clock.now() >= end) co_return ran_out(to, to + " did not catch up");
     CO_RETURN_IF_ERROR(both_there(from, to));
     co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);

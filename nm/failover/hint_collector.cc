@@ -21,6 +21,7 @@ namespace {
 constexpr uint32_t kJobsInHintPage = 256;
 constexpr uint64_t kFetchBytes = 4 << 20;
 constexpr size_t kPartsAtOnce = 64;
+constexpr size_t kHintsOfBusyFile = 16;
 constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
 constexpr Duration kTurnMax = std::chrono::seconds(10);  // And the batch that is under way then.
 constexpr Duration kLineKnownFor = std::chrono::seconds(1);
@@ -114,6 +115,12 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
     batch.has_big |= big;
     const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
     if (have >= job.to) continue;
+    // A file that is written again and again leaves a quarter of the room to the others.
+    if (job.bytes / 3 > room &&
+        catalogue_->hints(job.target, job.object, {}, kHintsOfBusyFile).size() == kHintsOfBusyFile) {
+      batch.unfit_bytes = std::min(batch.unfit_bytes, job.bytes / 3);
+      continue;
+    }
     uint64_t bytes = job.bytes;
     if (bytes > room && have != job.from) {
       for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
