@@ -112,6 +112,25 @@ TEST_F(Stuck, AFollowerWithAFullDiskSeldomTriesItsLog) {
   EXPECT_TRUE(world_.run_until([&] { return !is_behind(); }, 10s));
 }
 
+TEST_F(Stuck, AnUnconfirmedWriteGetsItsHintSoonAfterThereIsRoom) {
+  start();
+  perform("SETDURABILITY / sync");
+  put("/f", "before");
+  world_.host("nm").disk.leave_free(41 << 20);
+  world_.net().isolate("ss1_backup");
+  cluster_.client("alice");
+  world_.host("alice").disk.put("/big", some_bytes(1, 12'000'000));
+  const CommandRun& putting = cluster_.client("alice").begin("PUT /big /f");
+  ASSERT_TRUE(world_.run_until([&] { return putting.ended(); }, 5min));
+  world_.run_for(5min);
+  // Just behind an attempt.
+  for (int i = 0; i < 100 && bytes_in(1s) < 1500; ++i) continue;
+  ASSERT_EQ(read("bob", "/f"), "before");
+  world_.host("nm").disk.set_quota(std::nullopt);
+  world_.run_for(4s);
+  EXPECT_NE(read("bob", "/f"), "before");
+}
+
 // The other half goes off in the middle of a sync write, and no hint can be kept.
 class UnconfirmedWrite : public Stuck {
  protected:

@@ -7,7 +7,25 @@
 namespace understudy::sim {
 namespace {
 
-using SteadyLoad = OnePair;
+class SteadyLoad : public OnePair {
+ protected:
+  void start_without_backup() {
+    start({}, {"--hint-interval", "1s", "--hint-bytes", "4000000"});
+    world_.kill(*world_.find_process("ss1_backup"));
+    world_.run_for(5s);
+  }
+  void overwrite(int times) {
+    for (int n = 0; n < times; ++n) {
+      put("/latest", some_bytes(n, 50'000));
+      world_.run_for(300ms);
+    }
+  }
+  void leave_backup_alone() {
+    world_.kill(*world_.find_process("ss1"));
+    cluster_.start("ss1_backup");
+    world_.run_for(10s);
+  }
+};
 
 Task<void> make_folders(SimClient* client, Duration every) {
   for (int n = 0;; ++n) {
@@ -32,20 +50,39 @@ TEST_F(SteadyLoad, AFarHalfTakesOverWhileFoldersAreMade) {
 }
 
 TEST_F(SteadyLoad, AFileThatIsOverwrittenAllTheTimeLeavesHintsToOthers) {
-  start({}, {"--hint-interval", "1s", "--hint-bytes", "4000000"});
-  world_.kill(*world_.find_process("ss1_backup"));
-  world_.run_for(5s);
-  for (int n = 0; n < 100; ++n) {
-    put("/latest", some_bytes(n, 50'000));
-    world_.run_for(300ms);
-  }
+  start_without_backup();
+  overwrite(100);
   put("/document", some_bytes(0, 500'000));
   world_.run_for(3s);
-  world_.kill(*world_.find_process("ss1"));
-  cluster_.start("ss1_backup");
-  world_.run_for(10s);
+  leave_backup_alone();
   perform("PROMOTE ss1 --force");
   EXPECT_TRUE(read("bob", "/document") == some_bytes(0, 500'000));
+}
+
+TEST_F(SteadyLoad, OnceItRestsItGetsThoseThatFit) {
+  start_without_backup();
+  overwrite(72);
+  world_.run_for(3s);
+  leave_backup_alone();
+  EXPECT_TRUE(read("bob", "/latest") == some_bytes(71, 50'000));
+  put("/latest", "the other half acts by itself");
+}
+
+TEST_F(SteadyLoad, ABigLogGoesOnGettingHints) {
+  start_without_backup();
+  put("/log", "");
+  SimClient& alice = cluster_.client("alice");
+  for (int n = 0; n < 4; ++n) alice.await(alice.session().append("/log", some_bytes(n, 800'000)), 60s);
+  for (int n = 0; n < 50; ++n) {
+    alice.await(alice.session().append("/log", "line"), 60s);
+    world_.run_for(300ms);
+  }
+  leave_backup_alone();
+  perform("PROMOTE ss1 --force");
+  SimClient& bob = cluster_.client("bob");
+  EXPECT_GT(
+      bob.await(bob.session().read("/log", {.offset = 3'200'000, .length = 1000}), 60s)->value().bytes.size(),
+      40 * 4u);
 }
 
 }  // namespace

@@ -21,7 +21,6 @@ namespace {
 constexpr uint32_t kJobsInHintPage = 256;
 constexpr uint64_t kFetchBytes = 4 << 20;
 constexpr size_t kPartsAtOnce = 64;
-constexpr size_t kHintsOfBusyFile = 16;
 constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
 constexpr Duration kTurnMax = std::chrono::seconds(10);  // And the batch that is under way then.
 constexpr Duration kLineKnownFor = std::chrono::seconds(1);
@@ -69,6 +68,7 @@ Task<void> HintCollector::run() {
 
 void HintCollector::is_back(const std::string& target) {
   budget_told_.erase(target);
+  busy_.clear();
   for (const Sizes sizes : {Sizes::kSmall, Sizes::kBig}) interrupted_.erase({target, sizes});
   if (const Server* server = catalogue_->server(target)) catalogue_->hinted_ranges(server->id) = {};
 }
@@ -98,6 +98,18 @@ Task<void> HintCollector::collect_all(std::string target, std::string source, Ep
   co_await collect(std::move(target), std::move(source), epoch, Sizes::kAll);
 }
 
+// A file that is about to take all room leaves the last quarter to others, but only while it goes on
+// changing: until it rests, the half lacks its newest version anyway.
+bool HintCollector::leaves_room(const Job& job, uint64_t new_bytes, uint64_t room) {
+  constexpr size_t kHintsMin = 16;
+  constexpr uint64_t kRoundsToFill = 64;
+  if (job.bytes / 3 <= room || new_bytes <= room / kRoundsToFill) return false;
+  if (catalogue_->hints(job.target, job.object, {}, kHintsMin).size() < kHintsMin) return false;
+  auto& [newest, since] = busy_[job.object];
+  if (std::exchange(newest, job.to) != job.to) since = env_.clock.now();
+  return env_.clock.now() < since + settings_.hint_interval;
+}
+
 // The first jobs of `page` that lack hints, until there are `enough` bytes. A big one that does not fit is
 // passed over.
 HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes) {
@@ -115,12 +127,6 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
     batch.has_big |= big;
     const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
     if (have >= job.to) continue;
-    // A file that is written again and again leaves a quarter of the room to the others.
-    if (job.bytes / 3 > room &&
-        catalogue_->hints(job.target, job.object, {}, kHintsOfBusyFile).size() == kHintsOfBusyFile) {
-      batch.unfit_bytes = std::min(batch.unfit_bytes, job.bytes / 3);
-      continue;
-    }
     uint64_t bytes = job.bytes;
     if (bytes > room && have != job.from) {
       for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
@@ -132,7 +138,7 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
       continue;
     }
     batch.has_wanted = true;
-    if (!has_turn) continue;
+    if (!has_turn || (sizes != Sizes::kAll && leaves_room(job, bytes, room))) continue;
     room -= bytes;
     auto* item = batch.fetch.add_items();
     item->set_file_id(number(job.object));

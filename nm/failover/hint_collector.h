@@ -66,6 +66,7 @@ class HintCollector {
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
                               LineWindow* line_outliving, const ChunksAtHand* at_hand_outliving);
   HintedRanges& hinted_ranges(ServerId target);
+  bool leaves_room(const Job& job, uint64_t new_bytes, uint64_t room);
   Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
   Task<bool> collect_for_pair(PairId pair, Sizes sizes);
   Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);
@@ -81,7 +82,8 @@ class HintCollector {
   // Rounds that have made way for other pairs, and for small files, by their targets.
   std::map<std::pair<std::string, Sizes>, Round> interrupted_;
   std::map<std::pair<std::string, Sizes>, LeftLine> lines_;
-  std::map<ServerId, int64_t> oldest_kept_us_;  // When their queues were last looked at.
+  std::map<ServerId, int64_t> oldest_kept_us_;          // When their queues were last looked at.
+  std::map<FileId, std::pair<Version, Instant>> busy_;  // Of leaves_room(): the newest, and since when.
   bool left_a_rest_ = false;  // Of those, or of a file with many new versions: the next round begins at once.
   Semaphore collecting_;      // One at a time: each counts on all the room that is left.
 };

@@ -202,8 +202,8 @@ Task<bool> ReturningHalves::end_hints_without_job(ServerId target) {
 }
 
 // In sync is who has everything that was acknowledged with hints, too: what came with them during
-// the comparison is behind its end in the queue. While it holds sync writes itself, nobody waits for this.
-// To begin anew would let writers that outrun it add hints for ever.
+// the comparison is behind its end in the queue. While it holds sync writes itself, only the writers of
+// hinted files wait. To begin anew would let writers that outrun it add hints for ever.
 Task<Status> ReturningHalves::until_hints_are_gone(ServerId target) {
   constexpr Duration kBatchWithin = std::chrono::seconds(30);
   Instant end = env_.clock.now() + patience_;

@@ -132,7 +132,11 @@ Task<Result<wire::ReplicateReply>> SecondCopies::replicate(Epoch epoch, wire::Re
   auto reply = co_await call<wire::ReplicateReply>(side != nullptr ? side : name_node_, wire::REPLICATE, request, timeout);
   if (side != nullptr && !reply && reply.error().code == Code::kMoved && name_node_ != nullptr)
     reply = co_await call<wire::ReplicateReply>(name_node_, wire::REPLICATE, request, timeout);
-  if (reply && reply->has_room_bytes()) hint_room_ = reply->room_bytes();
+  if (reply && reply->has_room_bytes()) {
+    const auto before = std::exchange(hint_room_, reply->room_bytes());
+    // The name node's free space comes and goes a little all the time.
+    if (before && *hint_room_ / 2 > *before + kInlineSizeMax) state_->sync_writes->wake();
+  }
   co_return reply;
 }
 
