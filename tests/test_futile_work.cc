@@ -18,6 +18,13 @@ class Stuck : public OnePair {
     world_.run_for(time);
     return world_.net().bytes_delivered() - before;
   }
+  // To push a sync write: the next one is a minute away then.
+  void until_an_attempt() {
+    for (int i = 0; i < 100; ++i) {
+      if (bytes_in(1s) > 20'000) return;
+    }
+    FAIL() << "none came";
+  }
   void kill(const std::string& name) {
     world_.kill(*world_.find_process(name));
     world_.run_for(5s);
@@ -112,23 +119,19 @@ TEST_F(Stuck, AFollowerWithAFullDiskSeldomTriesItsLog) {
   EXPECT_TRUE(world_.run_until([&] { return !is_behind(); }, 10s));
 }
 
-TEST_F(Stuck, AnUnconfirmedWriteGetsItsHintSoonAfterThereIsRoom) {
-  start();
-  perform("SETDURABILITY / sync");
+TEST_F(Stuck, AWriteThatFitsNoHintIsConfirmedSoonAfterAHalfBeginsToBeFilled) {
+  start({}, {"--hint-bytes", "10000", "--resync-rate", "100000"});
   put("/f", "before");
-  world_.host("nm").disk.leave_free(41 << 20);
+  perform("WAIT");
   world_.net().isolate("ss1_backup");
-  cluster_.client("alice");
-  world_.host("alice").disk.put("/big", some_bytes(1, 12'000'000));
-  const CommandRun& putting = cluster_.client("alice").begin("PUT /big /f");
-  ASSERT_TRUE(world_.run_until([&] { return putting.ended(); }, 5min));
+  SimClient& bob = cluster_.client("sync-bob");
+  ASSERT_FALSE(*bob.await(bob.session().put("/f", some_bytes(2, 50'000), {}), 5min));
+  put_file("/ballast", some_bytes(1, 20'000'000));
   world_.run_for(5min);
-  // Just behind an attempt.
-  for (int i = 0; i < 100 && bytes_in(1s) < 1500; ++i) continue;
-  ASSERT_EQ(read("bob", "/f"), "before");
-  world_.host("nm").disk.set_quota(std::nullopt);
-  world_.run_for(4s);
-  EXPECT_NE(read("bob", "/f"), "before");
+  until_an_attempt();
+  world_.net().rejoin("ss1_backup");
+  world_.run_for(15s);
+  EXPECT_TRUE(read("carl", "/f") == some_bytes(2, 50'000));
 }
 
 // The other half goes off in the middle of a sync write, and no hint can be kept.
@@ -154,8 +157,7 @@ class UnconfirmedWrite : public Stuck {
 TEST_F(UnconfirmedWrite, IsSeldomSentAgain) { EXPECT_LT(bytes_in(5min), 20 * content_.size()); }
 
 TEST_F(UnconfirmedWrite, IsConfirmedAsSoonAsTheHalfIsBack) {
-  // Just behind an attempt.
-  for (int i = 0; i < 100 && bytes_in(1s) < content_.size(); ++i) continue;
+  until_an_attempt();
   world_.net().rejoin("ss1_backup");
   world_.run_for(10s);
   EXPECT_EQ(read("bob", "/f"), content_);
