@@ -149,6 +149,7 @@ TEST_F(LeadMoverTest, TheLeadStaysWhereNobodyIsBetterOff) {
 
 TEST_F(LeadMoverTest, ALineThatIsWholeAgainIsNotBlamed) {
   begin();
+  world_.net().back_offs_show = false;
   world_.net().back_off("nm", "nm3", 15s);
   EXPECT_EQ(changes_of_leader(), 0u);
 }

@@ -280,7 +280,7 @@ void SimNet::back_off(const std::string& a, const std::string& b, Duration pause
 bool SimNet::backs_off(const SimSocket& socket) const {
   constexpr Duration kThreeTries = 7 * kRetransmitAfter;
   const Instant now = world_.now();
-  return !socket.flight.empty() && now >= socket.paused_from + kThreeTries && now < socket.paused_until;
+  return back_offs_show && !socket.flight.empty() && now >= socket.paused_from + kThreeTries && now < socket.paused_until;
 }
 
 // --- connecting

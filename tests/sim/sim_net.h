@@ -58,6 +58,7 @@ class SimNet {
   // `which`: a bit for each of their ends, the newest first.
   void back_off(const std::string& a, const std::string& b, Duration pause, uint64_t which = UINT64_MAX);
   bool backs_off(const SimSocket& socket) const;
+  bool back_offs_show = true;  // Older programs do not ask the kernel for them.
   // Both directions.
   void set_link(const std::string& a, const std::string& b, LinkOptions options);
   void clear_link(const std::string& a, const std::string& b);
