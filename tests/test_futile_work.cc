@@ -72,6 +72,12 @@ TEST_F(Stuck, AHalfWhoseRescueWaitsForRoomGetsOtherFiles) {
     world_.run_for(3s);
     EXPECT_EQ(cluster_.digest("ss1")->files(), files);
   }
+  const CommandRun& waiting = cluster_.client("bob").begin("WAIT /f2");
+  for (int n = 0; n < 60 && !waiting.ended(); ++n) {
+    put("/f3", std::to_string(n));
+    world_.run_for(2s);
+  }
+  EXPECT_TRUE(waiting.ended()) << "the writes of others are no progress";
   EXPECT_FALSE(gets_in_sync("ss1", 1s));
   world_.host("ss1_backup").disk.set_quota(std::nullopt);
   EXPECT_TRUE(gets_in_sync("ss1", 30s));

@@ -219,9 +219,11 @@ wire::WaitReply ClusterCalls::wait_reply(const std::string& acting, const Server
   }
   reply.set_files_left(left.jobs);
   reply.set_bytes_left(left.bytes);
-  const bool is_rescuing =
-      failover_->worker(other.name)->holds_back() && failover_->returning().progress(other.name) != nullptr;
-  reply.set_taken_lsn(progress_of(other.name) + (is_rescuing ? links_->taken_lsn(acting) : 0));
+  const bool is_rescuing = failover_->worker(other.name)->holds_back();
+  // The half goes on taking what others write then, and is no nearer to being in sync.
+  const bool waits_for_room = is_rescuing && failover_->returning().progress(other.name) == nullptr;
+  if (!waits_for_room)
+    reply.set_taken_lsn(progress_of(other.name) + (is_rescuing ? links_->taken_lsn(acting) : 0));
   // Nothing queued proves nothing while the half has not been compared.
   reply.set_done(left.jobs == 0 && !left.cut_short && other.in_sync && links_->peer(other.name));
   if (!reply.done()) {
