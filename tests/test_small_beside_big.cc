@@ -62,6 +62,7 @@ TEST_F(SmallBesideBig, ALetterPassesThousandsOfDeletions) {
   world_.run_for(100ms);
   ASSERT_GE(member("ss1_backup").job_bytes(), 200'000u);
   for (int i = 0; i < 100 && member("ss1_backup").job_bytes() > 0; ++i) world_.run_for(500ms);
+  EXPECT_EQ(member("ss1_backup").job_bytes(), 0u);
   EXPECT_GT(member("ss1_backup").jobs(), 1000u);
 }
 

@@ -49,6 +49,33 @@ TEST_F(SteadyLoad, AFarHalfTakesOverWhileFoldersAreMade) {
   making.cancel();
 }
 
+Task<void> append_lines(SimClient* client, size_t* acknowledged) {
+  for (;; ++*acknowledged) {
+    const auto done = co_await client->session().append("/log", "x");
+    EXPECT_TRUE(done) << done.error().message;
+  }
+}
+
+TEST_F(SteadyLoad, AFarHalfTakesOverWithEveryLineOfALog) {
+  start();
+  put("/log", "");
+  world_.net().set_link("nm", "ss1_backup", {.latency_min = 100ms, .latency_max = 100ms});
+  world_.net().set_link("nm", "ss1", {.latency_min = 10ms, .latency_max = 10ms});
+  size_t acknowledged = 0;
+  SimClient& bob = cluster_.client("bob");
+  TaskGroup appending(bob.env().executor);
+  appending.spawn(append_lines(&bob, &acknowledged));
+  // At other moments of a batch each time: the last lines are to be announced while their job is under way.
+  for (int n = 0; n < 4; ++n) {
+    world_.run_for(1s + n * 70ms);
+    perform("PROMOTE ss1");
+    perform("HANDBACK ss1");
+  }
+  world_.run_for(1s);
+  appending.cancel();
+  EXPECT_GE(read("carl", "/log").size(), acknowledged);
+}
+
 TEST_F(SteadyLoad, AFileThatIsOverwrittenAllTheTimeLeavesHintsToOthers) {
   start_without_backup();
   overwrite(100);

@@ -89,8 +89,10 @@ Task<Status> HandOver::drain(std::string from, std::string to, Epoch epoch, bool
   const uint64_t drained_at = catalogue_->last_job_sequence();
   const auto has_all = [&] {
     const Lag lag = catalogue_->lag(id);
+    // A job that has grown while it was carried stands behind that place too.
     if (lag.files > 0 || lag.versions > 0 || lag.jobs > kLaterNamesMax) return false;
     const std::vector<Job> names = catalogue_->jobs(id, 0, kLaterNamesMax);
+    // The lag also counts names that are owed, and not queued yet.
     return names.size() == lag.jobs && (names.empty() || names.front().sequence > drained_at);
   };
   while (!has_all()) {

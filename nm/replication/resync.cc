@@ -112,6 +112,7 @@ Task<Status> Resync::run() {
     CO_RETURN_IF_ERROR(co_await until_jobs_done(source, *backlog));
     const Duration took = env_.clock.now() - began;
     const Lag lacks = catalogue_->lag(target_id);
+    // Further rounds would gain little. At the last step the target holds the sync writes, which slows their writers.
     const bool is_outrun = took > before / 4 * 3 || (lacks.jobs >= lacked.jobs && lacks.bytes >= lacked.bytes);
     if (took < kShortRound || is_outrun || catalogue_->hint_totals(target_id).sync_hints == 0) co_return Status{};
     before = took;

@@ -23,7 +23,7 @@ constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
 constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
-// While the other half is away, hints cannot be had, and nobody waits. That may last for days.
+// For what the hints refuse and nobody waits for: the other half may be away for days.
 constexpr Duration kRestMax = 1min;
 constexpr size_t kHeldRememberedMax = 1 << 16;
 
